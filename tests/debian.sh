@@ -12,22 +12,19 @@ absent() {
     for pair; do command -v "${pair%%=*}" >/dev/null || printf '%s\n' "${pair#*=}"; done
 }
 
-# apt starts the services of what it installs; a policy that says no keeps them off until allow_services.
-deny_services() {
-    [ -e /usr/sbin/policy-rc.d ] && return
+# apt_install PACKAGE…: as root, one caller at a time. apt starts the services of what it installs, unless a policy says no.
+apt_install() (
+    exec 8>/run/lock/redleader-apt
+    flock 8
     policy=/usr/sbin/policy-rc.d
-    printf '#!/bin/sh\nexit 101\n' >"$policy"
-    chmod 755 "$policy"
-}
-
-allow_services() { [ -z "${policy:-}" ] || rm -f "$policy"; }
-
-# apt_install PACKAGE…: as root.
-apt_install() {
-    deny_services
+    if [ ! -e $policy ]; then
+        trap 'rm -f $policy' EXIT
+        printf '#!/bin/sh\nexit 101\n' >$policy
+        chmod 755 $policy
+    fi
     export DEBIAN_FRONTEND=noninteractive
     apt-get update && apt-get install -y --no-install-recommends "$@"
-}
+)
 
 # debian_root DIR SUITE [OPTION…]: the least that is a Debian, from where this machine's apt has its packages.
 debian_root() {

@@ -1,0 +1,52 @@
+// The part of kube-router that enforces NetworkPolicies, with its flags. Without BGP and the clouds it builds in seconds.
+package main
+
+import (
+	"log"
+	"sync"
+
+	"github.com/cloudnativelabs/kube-router/v2/pkg/controllers/netpol"
+	"github.com/cloudnativelabs/kube-router/v2/pkg/healthcheck"
+	"github.com/cloudnativelabs/kube-router/v2/pkg/options"
+	"github.com/spf13/pflag"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}
+
+func main() {
+	flags := options.NewKubeRouterConfig()
+	flags.AddFlags(pflag.CommandLine)
+	pflag.Parse()
+	client := must(kubernetes.NewForConfig(must(clientcmd.BuildConfigFromFlags("", flags.Kubeconfig))))
+
+	never := make(chan struct{})
+	watches := informers.NewSharedInformerFactory(client, 0)
+	pods := watches.Core().V1().Pods().Informer()
+	namespaces := watches.Core().V1().Namespaces().Informer()
+	policies := watches.Networking().V1().NetworkPolicies().Informer()
+	watches.Start(never)
+	watches.WaitForCacheSync(never)
+
+	tables, sets, err := netpol.NewIPTablesHandlers(flags)
+	if err != nil {
+		log.Fatal(err)
+	}
+	firewall := must(netpol.NewNetworkPolicyController(client, flags, pods, policies, namespaces, &sync.Mutex{}, tables, sets))
+	must(pods.AddEventHandler(firewall.PodEventHandler))
+	must(namespaces.AddEventHandler(firewall.NamespaceEventHandler))
+	must(policies.AddEventHandler(firewall.NetworkPolicyEventHandler))
+
+	beats := make(chan *healthcheck.ControllerHeartbeat)
+	go firewall.Run(beats, never, &sync.WaitGroup{})
+	// The controller waits until each heartbeat is read.
+	for range beats {
+	}
+}
