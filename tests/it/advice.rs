@@ -22,7 +22,7 @@ fn a_node_without_persistence_is_accepted() {
 }
 
 #[test]
-fn mended_a_sentinel_is_called_one() {
+fn a_sentinel_is_called_one() {
     let (directory, port) = (TempDir::new(), Port::claim());
     let mut command = Command::new("redis-server");
     command.arg(directory.write("sentinel.conf", "")).args(["--sentinel", "--bind", "127.0.0.1"]);
@@ -53,7 +53,7 @@ fn a_cluster_node_without_the_cluster_command_is_recognised() {
 }
 
 #[test]
-fn mended_protected_mode_is_no_wrong_password_as_a_fake_says_it() {
+fn protected_mode_is_no_wrong_password_as_a_fake_says_it() {
     for words in
         ["Redis is running in protected mode", "Running in protected mode", "KeyDB is running in protected mode"]
     {
@@ -66,7 +66,7 @@ fn mended_protected_mode_is_no_wrong_password_as_a_fake_says_it() {
 }
 
 #[test]
-fn mended_a_full_server_with_tls_has_no_bad_certificate() {
+fn a_full_server_with_tls_has_no_bad_certificate() {
     let certificates = Certificates::generate();
     let server = Server::start(Flavour::Redis70, ServerOptions::new().tls(&certificates));
     let ca = certificates.ca();
@@ -82,7 +82,7 @@ fn mended_a_full_server_with_tls_has_no_bad_certificate() {
 }
 
 #[test]
-fn mended_a_command_that_scripts_lack_is_known_on_each_server() {
+fn a_command_that_scripts_lack_is_known_on_each_server() {
     for flavour in Flavour::ALL {
         let server = start(flavour, &["--rename-command", "PEXPIRE", ""]);
         let found = Found::on(&[server.url()], &[]);
@@ -93,7 +93,7 @@ fn mended_a_command_that_scripts_lack_is_known_on_each_server() {
 }
 
 #[test]
-fn mended_a_fake_envoy_that_lacks_info_gives_no_run_id() {
+fn a_fake_envoy_that_lacks_info_gives_no_run_id() {
     let envoy = fake(|call| {
         let is_known = matches!(call.name.as_str(), "EVAL" | "EVALSHA" | "HMGET" | "TYPE");
         (!is_known).then(|| Answer::error(&format!("unsupported command '{}'", call.name)))
@@ -108,7 +108,7 @@ fn mended_a_fake_envoy_that_lacks_info_gives_no_run_id() {
 }
 
 #[test]
-fn mended_a_database_that_is_not_there_is_named() {
+fn a_database_that_is_not_there_is_named() {
     let server = start(Flavour::Redis70, &[]);
     let found = Found::on(&[format!("{}/99", server.url())], &[]);
     let finding = found.assert("refused", "database", &[&format!("{}/99", name(&server))], "DB index is out of range");
@@ -139,7 +139,7 @@ fn a_server_that_replicates_whole_scripts_is_accepted() {
 
 /// A server refuses a command of the scripts with an unknown error.
 #[test]
-fn mended_a_refusal_that_is_not_known_is_reported_as_a_fake_says_it() {
+fn a_refusal_that_is_not_known_is_reported_as_a_fake_says_it() {
     let odd = fake(|call| {
         let is_rights = call.name == "EVAL" && call.word(1).contains("string.lower(name)");
         let said =

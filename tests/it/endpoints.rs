@@ -530,7 +530,7 @@ fn only_the_own_user_and_root_can_use_control_as_root() {
 
 /// Kubernetes probes a pod at its address, which is IPv6 in some clusters and IPv4 in others.
 #[test]
-fn mended_a_port_alone_is_served_on_ipv4_and_ipv6() {
+fn a_port_alone_is_served_on_ipv4_and_ipv6() {
     let port = Port::claim();
     let mut command = Command::new(binary());
     let listen = format!(":{}", port.number());

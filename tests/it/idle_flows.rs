@@ -15,7 +15,7 @@ fn client_id(line: &str) -> Option<u64> {
 }
 
 #[test]
-fn mended_a_subscription_that_a_firewall_forgot_is_made_anew_within_a_minute() {
+fn a_subscription_that_a_firewall_forgot_is_made_anew_within_a_minute() {
     let servers = Servers::start(1);
     let proxy = Proxy::start(&servers[0].address());
     let standby = ReplicaOptions::new(LOCK, "a", &[proxy.url()]).start();
@@ -30,7 +30,7 @@ fn mended_a_subscription_that_a_firewall_forgot_is_made_anew_within_a_minute() {
 }
 
 #[test]
-fn mended_a_server_that_closes_idle_connections_is_no_event() {
+fn a_server_that_closes_idle_connections_is_no_event() {
     let closes = ServerOptions::new().args(["--timeout", "1"]);
     let servers: Vec<Server> = (0..3).map(|_| Server::start(Flavour::Redis70, closes.clone())).collect();
     let urls: Vec<String> = servers.iter().map(Server::url).collect();
@@ -50,7 +50,7 @@ fn mended_a_server_that_closes_idle_connections_is_no_event() {
 }
 
 #[test]
-fn mended_a_release_whose_connection_dies_is_sent_on_another() {
+fn a_release_whose_connection_dies_is_sent_on_another() {
     let servers = Servers::start(1);
     let proxy = Proxy::start(&servers[0].address());
     let leader =

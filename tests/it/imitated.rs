@@ -284,7 +284,7 @@ fn imitated_dragonfly_without_a_run_id_has_no_vote() {
 }
 
 #[test]
-fn mended_a_fake_service_that_hides_its_fail_overs_votes_only_if_the_user_accepts_that() {
+fn a_fake_service_that_hides_its_fail_overs_votes_only_if_the_user_accepts_that() {
     let lack = Lack { info: Some(&[("master_replid", "")]), denied: &["-info"], ..Lack::default() };
     has_no_vote("an INFO without master_replid", lack, "unseen-failover", "master_replid", "unseen-failover");
     let nodes = Nodes::start(lack);

@@ -418,7 +418,7 @@ fn the_end_is_published_on_sigterm_fake() {
 /// Not prevented: two lists without a common node have two leaders. Only the Lease shows them.
 #[test]
 #[ignore = "needs a mount namespace: make test"]
-fn mended_two_leaders_under_one_lease_are_both_warned_fake() {
+fn two_leaders_under_one_lease_are_both_warned_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(2));
     let leaders: Vec<Replica> = ["a", "b"]
         .into_iter()

@@ -175,7 +175,7 @@ fn c149_each_combination_uses_the_rights_that_it_needs_and_no_other_fake() {
 
 #[test]
 #[ignore = "needs a mount namespace: make test"]
-fn mended_a_rotated_token_costs_no_error_and_a_refused_one_is_warned_of_once_fake() {
+fn a_rotated_token_costs_no_error_and_a_refused_one_is_warned_of_once_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let flags = ["--kube-label", "--kube-condition", "--kube-events", "--kube-deletion-cost", "--kube-lease", "web"];
     let a = start(&kubernetes, &nodes, "rotated", "a", &flags);

@@ -42,7 +42,7 @@ fn add_deployment(kubernetes: &FakeKubernetes) {
 
 #[test]
 #[ignore = "needs a mount namespace: make test"]
-fn mended_wait_is_over_when_a_ready_pod_of_the_newest_revision_leads_fake() {
+fn wait_is_over_when_a_ready_pod_of_the_newest_revision_leads_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     add_deployment(&kubernetes);
     kubernetes.add_pod("web-2-x");
@@ -144,7 +144,7 @@ fn an_errand_without_its_rights_names_the_rules_that_grant_them_fake() {
 
 #[test]
 #[ignore = "needs a mount namespace: make test"]
-fn mended_the_leader_of_a_release_without_labels_gets_one_fake() {
+fn the_leader_of_a_release_without_labels_gets_one_fake() {
     let kubernetes = FakeKubernetes::start();
     let label = |flags: &[&str]| {
         let output = errand(&kubernetes, &[&["label-leader", "--selector", "app=web"][..], flags].concat());

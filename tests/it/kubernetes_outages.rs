@@ -79,7 +79,7 @@ fn c89_leadership_does_not_feel_an_api_that_hangs_throttles_or_is_gone_fake() {
 /// The watch included: it starts again when the server has answered 429.
 #[test]
 #[ignore = "needs a mount namespace: make test"]
-fn mended_no_request_comes_before_the_server_wants_one_fake() {
+fn no_request_comes_before_the_server_wants_one_fake() {
     const RETRY_AFTER: u32 = 6;
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     kubernetes.set_weather(Weather::Status(429, Some(RETRY_AFTER)));

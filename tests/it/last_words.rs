@@ -23,7 +23,7 @@ fn warnings(replica: &Replica) -> Vec<String> {
 }
 
 #[test]
-fn mended_a_release_that_reaches_nobody_is_reported() {
+fn a_release_that_reaches_nobody_is_reported() {
     let servers = Servers::start(3);
     let paths = proxies(&servers);
     let urls: Vec<String> = paths.iter().map(Proxy::url).collect();

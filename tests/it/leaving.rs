@@ -115,7 +115,7 @@ fn leave_once(scene: &Scene, lock: &str, run: usize, rng: &mut Rng) {
 
 /// When a pod's grace period is over, the kubelet kills the app and sends SIGTERM to the sidecar at about the same moment.
 #[test]
-fn mended_the_lock_outlives_an_app_that_uses_up_its_grace_period() {
+fn the_lock_outlives_an_app_that_uses_up_its_grace_period() {
     let servers = Servers::start(1);
     let start = |identity: &str| {
         let replica = ReplicaOptions::new("slow-app", identity, &servers.urls()).args(SETTINGS).start();

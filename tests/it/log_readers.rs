@@ -207,7 +207,7 @@ fn run(name: &str, program: &Path, faults: &[Fault], count: usize, stops_at_late
 }
 
 #[test]
-fn mended_a_log_that_nobody_reads_makes_no_two_jobs() {
+fn a_log_that_nobody_reads_makes_no_two_jobs() {
     let found = run("unread", &binary(), &Fault::ALL, scale().pick(20, 200), false);
     figure("unread log", &format!("faults {:?}, {} lines, late lines {}", found.done, found.lines, found.late.len()));
     assert_eq!(found.late, [], "two leaders: a line after one of the successor");
@@ -223,7 +223,7 @@ fn the_same_faults_find_a_wrapper_that_kills_too_late() {
 /// A sidecar whose log is full from the start: it is elected, stops when asked to, and later logs how many lines are
 /// missing.
 #[test]
-fn mended_what_is_dropped_is_counted_and_told_once_the_log_is_read() {
+fn what_is_dropped_is_counted_and_told_once_the_log_is_read() {
     let nodes = Servers::start(1);
     let stderr = Stderr::new(Reader::Nobody);
     stderr.fill();
@@ -251,7 +251,7 @@ fn mended_what_is_dropped_is_counted_and_told_once_the_log_is_read() {
 
 /// The guardian runs in the background of a terminal that stops background processes when they write.
 #[test]
-fn mended_a_terminal_that_stops_background_output_keeps_no_job_alive() {
+fn a_terminal_that_stops_background_output_keeps_no_job_alive() {
     let (nodes, witness, terminal) = (Servers::start(1), Witness::new(), Terminal::new());
     let [program, file] = witness.words();
     // The shell leads the session, and outlives the wrapper.

@@ -63,6 +63,9 @@
 //! * `managed`: a managed service that keeps connections over a fail-over;
 //! * `idle_flows`: connections that are idle, forgotten by a firewall, or closed at the wrong moment;
 //! * `documented`: every example of README and docs that starts something, with a job that fails at first;
+//! * `histories`: what a server has been through: promotions, older copies of its data;
+//! * `supervision`: programs that are hard to stop, and places that allow little;
+//! * `resigning`: `resign` on any replica, in any order;
 //! * `kept`: what was written against the last release, on this one;
 //! * `cases`: `tests/cases.toml` against the tests that exist.
 //!
@@ -116,6 +119,7 @@ mod forgetful_nodes;
 mod forgetting;
 mod go_redsync;
 mod harness;
+mod histories;
 mod imitated;
 mod kubernetes;
 mod kubernetes_access;
@@ -134,6 +138,7 @@ mod outliving;
 mod outside;
 mod regressions;
 mod resets;
+mod resigning;
 mod planted;
 mod page_chromium;
 mod prometheus_phases;
@@ -154,6 +159,7 @@ mod start_order;
 mod startup;
 mod status;
 mod stopped_leader;
+mod supervision;
 mod surfaces;
 mod terms;
 mod tls;

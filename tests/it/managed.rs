@@ -201,7 +201,7 @@ fn fail_overs(name: &str, scripts_may_ask: bool) {
 }
 
 #[test]
-fn mended_a_fail_over_behind_kept_connections_where_scripts_may_not_ask_info() {
+fn a_fail_over_behind_kept_connections_where_scripts_may_not_ask_info() {
     fail_overs("fail-over of a managed service, INFO denied in scripts", false);
 }
 

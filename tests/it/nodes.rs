@@ -398,7 +398,7 @@ fn is_elected_on(server: &Server) {
 }
 
 #[test]
-fn mended_a_server_with_thousands_of_other_peoples_errors_votes() {
+fn a_server_with_thousands_of_other_peoples_errors_votes() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let mut client = server.client().unwrap();
     let failing = "return redis.error_reply(ARGV[1])";
@@ -410,13 +410,13 @@ fn mended_a_server_with_thousands_of_other_peoples_errors_votes() {
 }
 
 #[test]
-fn mended_a_server_that_replicates_scripts_as_such_votes() {
+fn a_server_that_replicates_scripts_as_such_votes() {
     let options = ServerOptions::new().args(["--lua-replicate-commands", "no"]);
     is_elected_on(&Server::start(Flavour::Redis62, options));
 }
 
 #[test]
-fn mended_the_only_shard_of_a_cluster_votes_without_the_right_to_ask_for_others() {
+fn the_only_shard_of_a_cluster_votes_without_the_right_to_ask_for_others() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new().args(["--cluster-enabled", "yes"]));
     assert_eq!(server.cli(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]).text(), "OK");
     assert_eq!(server.cli(&["ACL", "SETUSER", "default", "-cluster|info"]).text(), "OK");

@@ -31,7 +31,7 @@ const DAMAGES: [Damage; 11] = [
 
 /// The lock is young in all of them: every node has known it for little more than a quarantine.
 #[test]
-fn mended_one_wrong_node_costs_one_vote_and_no_leader() {
+fn one_wrong_node_costs_one_vote_and_no_leader() {
     let (three, five) = (Servers::start(3), Servers::start(5));
     let rows: Vec<(&Servers, Damage)> =
         DAMAGES.into_iter().map(|damage| (&three, damage)).chain([0, 3, 4].map(|row| (&five, DAMAGES[row]))).collect();

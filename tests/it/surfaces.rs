@@ -291,7 +291,7 @@ const BUCKETS: [(&str, &str); 5] = [
 
 /// A fleet has a hundred locks with three replicas each.
 #[test]
-fn mended_a_replica_with_three_nodes_has_at_most_300_series() {
+fn a_replica_with_three_nodes_has_at_most_300_series() {
     let servers = Servers::start(3);
     let replica = ReplicaOptions::new("job", "a", &servers.urls())
         .args(["--ttl", "1s", "--node-timeout", "200ms", "--app-ready", "file:/"])

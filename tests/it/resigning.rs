@@ -1,0 +1,1 @@
+//! `resign` on any replica, in any order.

@@ -1,0 +1,1 @@
+//! Programs that are hard to stop, and places that allow little.
