@@ -71,9 +71,11 @@ const MAX_ANSWER_BYTES: usize = 256 * 1024;
 /// Asks the local replica to step down.
 pub async fn resign(config: ResignConfig) -> CommandOutput {
     let ResignConfig { control, stand_back, to } = config;
+    let time = Option::<Duration>::from(stand_back).map(|time| format!("for={}ms", time.as_millis()));
     // An identity has no letter that would mean something else in a query.
-    let to = to.map(|to| format!("&to={to}")).unwrap_or_default();
-    let answer = ask(&control, Method::POST, &format!("/resign?for={}ms{to}", stand_back.as_millis())).await;
+    let to = to.map(|to| format!("to={to}"));
+    let query = time.into_iter().chain(to).collect::<Vec<_>>().join("&");
+    let answer = ask(&control, Method::POST, &format!("/resign?{query}")).await;
     output(answer, "asked the replica to resign")
 }
 
@@ -97,6 +99,8 @@ fn output(answer: Result<String, ControlError>, default: &str) -> CommandOutput 
     match answer {
         Ok(body) if body.trim().is_empty() => CommandOutput::result(ExitCode::Success, default),
         Ok(body) => CommandOutput::result(ExitCode::Success, body.trim_end()),
+        // The command is right, and the replica does not lead.
+        Err(ControlError::Refused { status: 409, body, .. }) => CommandOutput::error(ExitCode::Degraded, body),
         Err(error) => CommandOutput::error(ExitCode::Refused, error.to_string()),
     }
 }

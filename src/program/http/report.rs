@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use crate::clock::{Moment, millis};
 use crate::wall;
@@ -28,7 +29,10 @@ impl Reporter {
     /// # Errors
     /// When the id of the boot cannot be read.
     pub fn new(replica: Replica) -> io::Result<Self> {
-        let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id")?;
+        let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_else(|why| {
+            warn!(reason = %why, "cannot read the id of this boot: bootId is empty in reports");
+            String::new()
+        });
         Ok(Self { replica, boot_id: boot_id.trim().into() })
     }
 
@@ -67,7 +71,7 @@ pub struct Report {
     /// The end of that time, in milliseconds of boot time, which a program on the same machine can compare with its
     /// clock.
     pub valid_until_boot_ms: Option<u64>,
-    /// The id of the boot that boot times count from.
+    /// The id of the boot that boot times count from; empty where the system hides it.
     pub boot_id: String,
     /// The quarantine in use, in milliseconds.
     pub quarantine_ms: u64,
