@@ -189,7 +189,7 @@ fn flags_variables_and_defaults() {
             of(&[&KUBERNETES[8..], &[("--selector", ""), ("--timeout", "30s")]]),
             &["--selector", "--timeout"],
         ),
-        ("resign", of(&[&ENDPOINTS, &[("--for", "30s"), ("--to", "")]]), &["--for", "--to"]),
+        ("resign", of(&[&ENDPOINTS, &[("--for", ""), ("--to", "")]]), &["--for", "--to"]),
         ("drain", of(&[&ENDPOINTS]), &[]),
         ("demo", of(&[&NODES[1..], &[("--ttl", "2s")]]), &["--ttl"]),
         ("install", of(&[]), &[]),

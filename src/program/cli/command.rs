@@ -53,7 +53,9 @@ pub enum Command {
     /// For a release in which only the leader is Ready: its pods have no label yet by which a Service can select the leader.
     /// Asks the Kubernetes API with this pod's own token. Exits with 0 if there is nothing to do.
     LabelLeader(LabelLeaderArgs),
-    /// Ask the local replica to step down, and not to campaign for a while.
+    /// Ask the local replica to step down, and to let another one lead.
+    ///
+    /// A standby refuses.
     Resign(ResignArgs),
     /// Stop the local replica from campaigning; it keeps a lock that it holds until it exits.
     Drain(DrainArgs),
@@ -239,9 +241,10 @@ pub struct LabelLeaderArgs {
 /// Arguments of `resign`.
 #[derive(Args)]
 pub struct ResignArgs {
-    /// How long the replica does not campaign.
-    #[arg(long = "for", value_name = "DURATION", default_value = "30s", allow_hyphen_values = true)]
-    pub stand_back: String,
+    /// Do not campaign for this long, even if no other replica leads. Without it, the replica leads again if no other
+    /// one does.
+    #[arg(long = "for", value_name = "DURATION", allow_hyphen_values = true)]
+    pub stand_back: Option<String>,
     /// The identity of the replica that should lead next; if it has not taken the lock after 500ms, any other may.
     #[arg(long, value_name = "ID")]
     pub to: Option<String>,

@@ -163,8 +163,8 @@ impl LabelLeaderConfig {
 pub struct ResignConfig {
     /// The control address of the local replica.
     pub control: ControlAddress,
-    /// How long the replica does not campaign.
-    pub stand_back: Duration,
+    /// How long the replica does not campaign; `None`: it only lets the others go first.
+    pub stand_back: Option<Duration>,
     /// Who should lead next.
     pub to: Option<Identity>,
 }
@@ -177,7 +177,7 @@ impl ResignConfig {
     pub fn from_args(args: &ResignArgs) -> Result<Checked<Self>, ConfigError> {
         let mut faults = Faults::default();
         let control = required_control(&args.endpoints, &mut faults);
-        let stand_back = faults.duration("--for", Some(&args.stand_back));
+        let stand_back = faults.duration("--for", args.stand_back.as_deref());
         if stand_back.is_some_and(|stand_back| stand_back > MAX_STAND_BACK) {
             faults.add("--for", ValueError::TooLarge);
         }
@@ -185,7 +185,7 @@ impl ResignConfig {
             Some(to) => faults.check("--to", value::plain(to).and_then(|to| Ok(Identity::parse(to)?))).map(Some),
             None => Some(None),
         };
-        let build = || Some(Self { control: control?, stand_back: stand_back?, to: to? });
+        let build = || Some(Self { control: control?, stand_back, to: to? });
         faults.finish(build())
     }
 }
