@@ -13,14 +13,19 @@ use crate::driver::error::ElectionError;
 use crate::driver::history::{History, Past};
 use redleader_core::Core;
 use redleader_core::event::Event;
-use redleader_core::leadership::{Belief, Leadership};
+use redleader_core::leadership::{Belief, Leadership, StandBack};
 
 /// What a watch looks at: an election, or a value that stands for one in a test.
+#[doc(hidden)]
 pub trait View: Debug + Send {
     /// The belief that this replica leads, if it has one.
     fn belief(&self) -> Option<Belief>;
     /// Everything that is known.
     fn leadership(&self) -> Leadership;
+    /// Whether this replica leaves a free lock to others.
+    fn stand_back(&self, _now: Moment) -> Option<StandBack> {
+        None
+    }
 }
 
 impl View for Core {
@@ -30,6 +35,10 @@ impl View for Core {
 
     fn leadership(&self) -> Leadership {
         self.leadership()
+    }
+
+    fn stand_back(&self, now: Moment) -> Option<StandBack> {
+        self.stand_back_at(now)
     }
 }
 
@@ -53,6 +62,7 @@ pub struct Watch {
 
 /// The driver's side.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Publisher<V = Core>(Arc<Shared<V>>);
 
 /// One allocation for each election: a process may have thousands.
@@ -97,6 +107,7 @@ pub type End = Result<(), Arc<ElectionError>>;
 
 /// A watch on `view`, and the one who changes it.
 #[must_use]
+#[doc(hidden)]
 pub fn channel<V: View + 'static>(view: V) -> (Publisher<V>, Watch) {
     let shared = Arc::new(Shared {
         changed: Notify::new(),
@@ -120,6 +131,22 @@ impl Watch {
         let mut latest = self.shared.latest();
         let Latest { shown, view, .. } = &mut *latest;
         Arc::clone(shown.get_or_insert_with(|| Arc::new(view.leadership())))
+    }
+
+    /// Whether this replica leaves a free lock to others at this moment, and for how long.
+    #[must_use]
+    pub fn stand_back(&self) -> Option<StandBack> {
+        self.shared.latest().view.stand_back(clock::now())
+    }
+
+    /// What the replica does and why, in one line: the body of `/readyz`.
+    pub(crate) fn reason(&self, leadership: &Leadership, now: Moment) -> String {
+        let reason = leadership.reason(now);
+        let could_campaign = leadership.belief(now).is_none() && !leadership.draining;
+        match could_campaign.then(|| self.stand_back()).flatten() {
+            Some(stand_back) => format!("{reason}; {stand_back}"),
+            None => reason,
+        }
     }
 
     /// The belief that this replica leads, if its work may go on at this moment.

@@ -143,7 +143,7 @@ impl Elector {
     /// What this replica does and why, in one line, for example why no leader has been elected yet.
     #[must_use]
     pub fn status(&self) -> String {
-        self.watch.leadership().reason(self.watch.now())
+        self.watch.reason(&self.watch.leadership(), self.watch.now())
     }
 
     /// Its metrics in the Prometheus text format. Needs the feature `metrics`.
@@ -161,6 +161,8 @@ impl Elector {
     ///   on *each* replica; work that belongs to the leader for good has a loop in it.
     /// * When `work` panics or this call is dropped, the leadership ends as well. This replica then stands back for a
     ///   quarter of the ttl.
+    /// * From the end of this call to the next one, this replica has no work for a leader. It then takes the lock only if
+    ///   no other replica does.
     ///
     /// Only one call at a time has the leadership; others wait for the next one. It needs a tokio runtime with IO and
     /// threads that are not blocked: a future that cannot be polled cannot be dropped either.
@@ -173,6 +175,7 @@ impl Elector {
         F: Future,
     {
         let mut watch = self.watch.clone();
+        let _call = self.claims.call();
         loop {
             // Dropped after the work: it reports that nothing of the work runs any more.
             let claim = self.next_work(&mut watch).await?;

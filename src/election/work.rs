@@ -27,6 +27,10 @@ pub(super) struct State {
     pub(super) claimed: Option<Token>,
     /// The last leadership whose work has ended, or that never had any.
     pub(super) over: Option<Token>,
+    /// How many calls lead or wait to lead; `None` before the first, since a program may never make one.
+    calls: Option<u32>,
+    /// The election knows that the last call has ended.
+    is_idle: bool,
     pub(super) is_shut_down: bool,
     /// The election was asked to end.
     pub(super) is_ending: bool,
@@ -46,6 +50,22 @@ impl WorkClaims {
         state.claimed = Some(token);
         drop(state);
         Some(WorkClaim { claims: Arc::clone(this), token })
+    }
+
+    /// Counts a call that wants to lead, until the result is dropped.
+    pub(super) fn call(&self) -> Call<'_> {
+        self.count_calls(1);
+        Call(self)
+    }
+
+    fn count_calls(&self, more: i32) {
+        let mut state = self.lock();
+        state.calls = Some(state.calls.unwrap_or(0).saturating_add_signed(more));
+        let is_news = state.is_idle != (state.calls == Some(0));
+        drop(state);
+        if is_news {
+            self.nudge.send();
+        }
     }
 
     /// No call will claim anything from here on.
@@ -76,10 +96,23 @@ impl Work for WorkClaims {
             state.is_ending = true;
             return Some(Request::Shutdown);
         }
+        if state.is_idle != (state.calls == Some(0)) {
+            state.is_idle = !state.is_idle;
+            return Some(Request::Idle(state.is_idle));
+        }
         if leading.is_some() && state.over == leading {
             return Some(Request::Resign { reason: StepDown::Resign, stand_back: self.stand_back });
         }
         work.filter(|_| state.over == work).map(Request::WorkStopped)
+    }
+}
+
+/// A call that leads or waits to lead.
+pub(super) struct Call<'a>(&'a WorkClaims);
+
+impl Drop for Call<'_> {
+    fn drop(&mut self) {
+        self.0.count_calls(-1);
     }
 }
 

@@ -91,7 +91,7 @@ async fn keep_written(mut writer: Writer, mut stopped: oneshot::Receiver<()>) {
 
 impl Writer {
     async fn write(&mut self) {
-        let report = Report::of(&self.reporter, &self.watch.leadership(), self.watch.now());
+        let report = Report::current(&self.reporter, &self.watch);
         let mut json = serde_json::to_vec(&report).expect("a struct of texts and numbers is always JSON");
         json.push(b'\n');
         let path = self.path.clone();

@@ -345,13 +345,15 @@ fn a_secret_in_every_input_appears_nowhere_while_all_is_well() {
         &["status", "--output", "json", "--control", &leader.control()],
         &["wait"],
         &["wait", "--for", "quorum", "--output", "json"],
-        &["resign", "--control", &standby.control()],
         &["drain", "--control", &standby.control()],
     ] {
         let output = run("redleader", command_everywhere(words, &urls), SOON);
         assert_eq!(output.code, 0, "{words:?}: {output:?}");
         outputs.add_output(&words.join(" "), &output);
     }
+    let refused = run("resign", command_everywhere(&["resign", "--control", &standby.control()], &urls), SOON);
+    assert_eq!(refused.code, 64, "{refused:?}");
+    outputs.add_output("resign", &refused);
     let doctor = run("doctor", command_everywhere(&["doctor", "--for", "100ms"], &urls), SOON);
     assert!(doctor.code <= 1 && !doctor.stdout.is_empty(), "{doctor:?}");
     outputs.add_output("doctor", &doctor);

@@ -243,6 +243,20 @@ fn work_that_panics_or_is_dropped_or_ends_gives_the_lock_to_another_at_once() {
 }
 
 #[test]
+fn an_elector_whose_work_is_gone_leaves_the_lock_to_one_that_has_work() {
+    let nodes = Servers::start(3);
+    let idle = start("idle", "idle", &nodes.urls());
+    on_a_runtime(idle.lead(|_| async {})).unwrap();
+    eventually("its leadership is over", SOON, || (!idle.is_leading()).then_some(()));
+    eventually("alone, it still leads", SOON, || idle.is_leading().then_some(()));
+    // By priority, this one would lose every time.
+    let busy = Elector::builder("idle", nodes.urls()).ttl(TTL).priority(Priority::Low).start().unwrap();
+    eventually("the other one follows", SOON, || busy.status().contains("held by idle").then_some(()));
+    on_a_runtime(idle.resign(Duration::ZERO)).unwrap();
+    on_a_runtime(busy.lead(|_| async {})).unwrap();
+}
+
+#[test]
 fn an_elector_that_is_dropped_releases_and_one_that_nobody_leads_with_can_be_watched() {
     let nodes = Servers::start(3);
     let elector = start("dropped", "e", &nodes.urls());

@@ -235,6 +235,26 @@ impl std::fmt::Display for NoLeader {
     }
 }
 
+/// For how long a replica leaves a free lock to others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StandBack {
+    /// It does not campaign.
+    Barred(Duration),
+    /// It campaigns only if no other replica takes the lock.
+    Aside(Duration),
+}
+
+impl std::fmt::Display for StandBack {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (left, unless) = match self {
+            Self::Barred(left) => (left, ""),
+            Self::Aside(left) => (left, ", unless no other takes the lock"),
+        };
+        write!(f, "this replica stands back for {} s more{unless}", left.as_secs_f64().ceil())
+    }
+}
+
 /// Lists the nodes and what keeps each from voting.
 fn list(nodes: &[&(&str, Option<Obstacle>)]) -> String {
     let mut text = String::new();
@@ -350,7 +370,7 @@ impl Leadership {
         turns.into_iter().flatten().filter(|turn| now < *turn).min()
     }
 
-    /// What the replica does and why, in one line: the body of `/readyz`.
+    /// What the replica does and why, in one line.
     #[must_use]
     pub fn reason(&self, now: Moment) -> String {
         let state = self.state(now).as_str();

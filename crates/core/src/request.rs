@@ -6,6 +6,9 @@ use crate::event::StepDown;
 use crate::name::Identity;
 use crate::reply::Token;
 
+/// For how long a replica lets the others go first after [`Request::StepAside`].
+pub const ASIDE: Duration = Duration::from_secs(30);
+
 /// A request to the election.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Request {
@@ -25,6 +28,13 @@ pub enum Request {
         /// For how long there is no new attempt.
         stand_back: Duration,
     },
+    /// Step down in order, and for a while let every other replica go first. Means nothing to a standby.
+    StepAside {
+        /// The replica that should lead next.
+        to: Option<Identity>,
+    },
+    /// Whether nothing in this process would do a leader's work. While that is so, every other replica goes first.
+    Idle(bool),
     /// Stop campaigning, and keep a lock that is held.
     Drain,
     /// The app's health.

@@ -99,8 +99,6 @@ fn output(answer: Result<String, ControlError>, default: &str) -> CommandOutput 
     match answer {
         Ok(body) if body.trim().is_empty() => CommandOutput::result(ExitCode::Success, default),
         Ok(body) => CommandOutput::result(ExitCode::Success, body.trim_end()),
-        // The command is right, and the replica does not lead.
-        Err(ControlError::Refused { status: 409, body, .. }) => CommandOutput::error(ExitCode::Degraded, body),
         Err(error) => CommandOutput::error(ExitCode::Refused, error.to_string()),
     }
 }

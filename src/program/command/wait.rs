@@ -145,6 +145,9 @@ impl Reason {
 impl std::fmt::Display for Reason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
+            Self::NoLeader(NoLeader::Free) => f.write_str(
+                "the lock is free, and no replica takes it (if one runs, its /readyz says why, and for how long)",
+            ),
             Self::NoLeader(reason) => reason.fmt(f),
             Self::NoQuorum(reason) | Self::Holder(reason) => f.write_str(reason),
         }

@@ -16,6 +16,7 @@ use axum::http::{StatusCode, Uri};
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use axum::routing::{MethodRouter, post};
+use humantime::format_duration;
 use thiserror::Error;
 
 use super::answer::line;
@@ -23,7 +24,7 @@ use super::endpoints::{Endpoints, leader, read};
 use super::listener::{BindError, Listener};
 use redleader_core::event::StepDown;
 use redleader_core::name::Identity;
-use redleader_core::request::Request;
+use redleader_core::request::{ASIDE, Request};
 
 /// Where control listens: `--control`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -134,28 +135,27 @@ fn resign(endpoints: &Endpoints, uri: &Uri) -> Response {
         Ok(asked) => asked,
         Err(fault) => return line(StatusCode::BAD_REQUEST, fault),
     };
-    // Within one ttl every standby sees the free lock.
-    let stand_back = stand_back.unwrap_or(endpoints.ttl);
-    let (leadership, now) = endpoints.leadership();
-    let is_leading = leadership.is_leading(now);
-    let then = humantime::format_duration(stand_back);
-    match to {
-        None => {
-            let state = if is_leading { "stepping down" } else { "not leading" };
-            let request = Request::Resign { reason: StepDown::Resign, stand_back };
-            send(endpoints, request, &format!("{state}; not campaigning for {then}"))
-        }
-        Some(to) if to == *endpoints.reporter.identity() => {
-            line(StatusCode::BAD_REQUEST, format_args!("`to` names this replica, {to}"))
-        }
-        Some(_) if !is_leading => {
-            line(StatusCode::CONFLICT, "not leading, so there is nothing to hand over: ask the leader to resign")
-        }
-        Some(to) => {
-            let accepted = format!("stepping down for {to}; not campaigning for {then}");
-            send(endpoints, Request::HandOver { to, stand_back }, &accepted)
-        }
+    let identity = endpoints.reporter.identity();
+    if to.as_ref() == Some(identity) {
+        return line(StatusCode::BAD_REQUEST, format_args!("`to` names this replica, {identity}"));
     }
+    let (leadership, now) = endpoints.leadership();
+    if leadership.belief(now).is_none() {
+        let reason = leadership.reason(now);
+        let refusal = format!("not leading, so there is nothing to hand over ({reason}): ask the leader to resign");
+        return line(StatusCode::CONFLICT, refusal);
+    }
+    let successor = to.as_ref().map(|to| format!(" for {to}")).unwrap_or_default();
+    let then = match stand_back {
+        Some(time) => format!("not campaigning for {}", format_duration(time)),
+        None => format!("standing back for {}, unless no other replica takes the lock", format_duration(ASIDE)),
+    };
+    let request = match (stand_back, to) {
+        (None, to) => Request::StepAside { to },
+        (Some(stand_back), None) => Request::Resign { reason: StepDown::Resign, stand_back },
+        (Some(stand_back), Some(to)) => Request::HandOver { to, stand_back },
+    };
+    send(endpoints, request, &format!("stepping down{successor}; {then}"))
 }
 
 fn drain(endpoints: &Endpoints, uri: &Uri) -> Response {

@@ -49,6 +49,5 @@ pub(super) fn read(answer: fn(&Endpoints) -> Response) -> MethodRouter<Arc<Endpo
 
 /// `/leader`: the report.
 pub(super) fn leader(endpoints: &Endpoints) -> Response {
-    let (leadership, now) = endpoints.leadership();
-    json(&Report::of(&endpoints.reporter, &leadership, now))
+    json(&Report::current(&endpoints.reporter, &endpoints.watch))
 }

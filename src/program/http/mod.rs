@@ -68,8 +68,7 @@ fn root(endpoints: &Endpoints, headers: &HeaderMap) -> Response {
     struct Name {
         name: String,
     }
-    let (leadership, now) = endpoints.leadership();
-    let report = Report::of(&endpoints.reporter, &leadership, now);
+    let report = Report::current(&endpoints.reporter, &endpoints.watch);
     let wants_page =
         headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).is_some_and(|a| a.contains("text/html"));
     if !wants_page {
@@ -80,7 +79,8 @@ fn root(endpoints: &Endpoints, headers: &HeaderMap) -> Response {
         Err(why) => return line(StatusCode::SERVICE_UNAVAILABLE, format_args!("no random numbers: {why}")),
     };
     let policy = HeaderValue::try_from(page::policy(&nonce)).expect("a nonce is base64");
-    let frame = page::Frame { ttl: endpoints.ttl, changes: endpoints.watch.latest(), now, nonce };
+    let frame =
+        page::Frame { ttl: endpoints.ttl, changes: endpoints.watch.latest(), now: endpoints.watch.now(), nonce };
     let mut response = respond(StatusCode::OK, "text/html; charset=utf-8", Body::from(page::page(&report, &frame)));
     response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     response

@@ -10,20 +10,20 @@ use crate::program::kubernetes::Routing;
 /// `/readyz`: 200 only while this replica leads, else 503.
 pub(super) fn ready(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
-    line(ok_if(leadership.is_leading(now)), leadership.reason(now))
+    line(ok_if(leadership.is_leading(now)), endpoints.watch.reason(&leadership, now))
 }
 
 /// `/healthz`: 200 if a quorum was reached within the last ttl, whether this replica leads or not.
 pub(super) fn healthy(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
     let age = leadership.quorum_seen.map(|seen| now.since(seen));
-    line(ok_if(age.is_some_and(|age| age <= endpoints.ttl)), leadership.reason(now))
+    line(ok_if(age.is_some_and(|age| age <= endpoints.ttl)), endpoints.watch.reason(&leadership, now))
 }
 
 /// `/startupz`: 200 once a quorum was reached.
 pub(super) fn started(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
-    line(ok_if(leadership.quorum_seen.is_some()), leadership.reason(now))
+    line(ok_if(leadership.quorum_seen.is_some()), endpoints.watch.reason(&leadership, now))
 }
 
 /// `/livez`: 200 while the election's loop runs. It does not depend on Redis, since a restart would not bring a node
@@ -46,11 +46,11 @@ pub(super) fn routed(endpoints: &Endpoints) -> Response {
     let leads = leadership.is_leading(now);
     match may_be_labelled {
         None => line(StatusCode::OK, "no label is published, so nothing is routed by it"),
-        Some(_) if leads => line(StatusCode::OK, leadership.reason(now)),
+        Some(_) if leads => line(StatusCode::OK, endpoints.watch.reason(&leadership, now)),
         Some(false) => line(StatusCode::OK, "the pod is not labelled as the leader"),
         Some(true) => line(
             StatusCode::SERVICE_UNAVAILABLE,
-            format_args!("the pod may be labelled as the leader; {}", leadership.reason(now)),
+            format_args!("the pod may be labelled as the leader; {}", endpoints.watch.reason(&leadership, now)),
         ),
     }
 }

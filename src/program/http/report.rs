@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::clock::{Moment, millis};
+use crate::driver::watch::Watch;
 use crate::wall;
 use redleader_core::leadership::{Holder, Leadership, NodeView};
 use redleader_core::name::{Identity, Replica};
@@ -122,7 +123,14 @@ pub struct Node {
 }
 
 impl Report {
-    /// The report at `now`.
+    /// The report at this moment. The time is read after the leadership, so that it is never too early.
+    #[must_use]
+    pub fn current(reporter: &Reporter, watch: &Watch) -> Self {
+        let (leadership, now) = (watch.leadership(), watch.now());
+        Self { reason: watch.reason(&leadership, now), ..Self::of(reporter, &leadership, now) }
+    }
+
+    /// The report of `leadership` at `now`.
     #[must_use]
     pub fn of(reporter: &Reporter, leadership: &Leadership, now: Moment) -> Self {
         let ours = leadership.belief.as_ref().filter(|_| leadership.is_leading(now));

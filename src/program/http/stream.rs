@@ -71,8 +71,7 @@ impl Feed {
     }
 
     fn event(&self) -> String {
-        let leadership = self.watch.leadership();
-        let report = Report::of(&self.reporter, &leadership, self.watch.now());
+        let report = Report::current(&self.reporter, &self.watch);
         let json = serde_json::to_string(&report).expect("a struct of texts and numbers is always JSON");
         format!("data: {json}\n\n")
     }

@@ -14,6 +14,7 @@ use crate::planted::{Bug, has};
 use crate::reply::{
     Answer, AttemptId, Claim, Ended, NodeIndex, Operation, Outcome, Reply, RunId, Successor, Token, Verdict,
 };
+use crate::request::ASIDE;
 
 /// How long a released lock is kept for the replica that was named: time to hear of it, to look and to ask, also from far
 /// away.
@@ -35,7 +36,7 @@ impl Core {
             "a win's deadline lies within one ttl"
         );
         self.eligibility.work = self.config.guarded.then_some(token);
-        self.eligibility.turn.note_taken();
+        self.eligibility.turn.note_won();
         self.lock.largest_token = self.lock.largest_token.max(token);
         self.search.undecided = 0;
         self.lock.holder = None;
@@ -278,6 +279,15 @@ impl Core {
         let within = RESERVED.min(self.config.terms.timing.ttl() / 2);
         if let Phase::Leading(Leading { stopping: Some(stopping), .. }) = &mut self.phase {
             stopping.successor = Some(Successor { identity: to.clone(), within });
+        }
+    }
+
+    pub(super) fn step_aside(&mut self, now: Moment, to: Option<&Identity>) {
+        let Phase::Leading(_) = self.phase else { return };
+        self.eligibility.turn.step_aside(now + ASIDE);
+        match to {
+            Some(to) => self.hand_over(now, to),
+            None => self.step_down(now, StepDown::Resign),
         }
     }
 

@@ -9,7 +9,7 @@
 //! | file | rules of the protocol |
 //! |---|---|
 //! | `standby` | look, sleep, back off, wake up (17, 20) |
-//! | `turn` | replicas of a lower priority stand back (20) |
+//! | `turn` | who goes first when the lock is free (20) |
 //! | `attempt` | ask, win, raise the token, plurality, abort (8, 11, 14, 18, 19) |
 //! | `leading` | extend, refill, step down, end once, release (10, 12, 13) |
 //! | `knowledge` | what replies say about the nodes (9) |
@@ -182,9 +182,10 @@ impl Core {
         self.expire(now);
         self.search.woken = true;
         // While this replica stands back, the announcement may be of its own release.
-        if now >= self.eligibility.barred_until {
+        if self.stand_back_at(now).is_none() {
             self.eligibility.app.note_taken();
         }
+        self.eligibility.turn.note_release(now);
         // If the same holder is still there at the next look, that is no change to report.
         if let Some(holder) = self.lock.holder.as_mut().filter(|holder| now < holder.until) {
             holder.until = now;
@@ -214,6 +215,13 @@ impl Core {
             Request::HandOver { to, stand_back } => {
                 self.stand_back(now, *stand_back);
                 self.hand_over(now, to);
+            }
+            Request::StepAside { to } => self.step_aside(now, to.as_ref()),
+            Request::Idle(is_idle) => {
+                self.eligibility.turn.set_idle(*is_idle);
+                if let Phase::Waiting { look_at } = &mut self.phase {
+                    *look_at = (*look_at).min(now.max(self.eligibility.barred_until));
+                }
             }
             Request::Drain => {
                 self.eligibility.draining = true;
@@ -340,7 +348,7 @@ impl Core {
     /// How long to wait after a release was announced. A replica that stands back, perhaps after its own release, leaves
     /// the nodes to those that can take the lock.
     fn woken_wait(&mut self, now: Moment) -> Duration {
-        if now < self.eligibility.barred_until {
+        if self.stand_back_at(now).is_some() {
             return Jitter::after_crowd(self.config.terms.timing.ttl());
         }
         self.crowd_jitter()

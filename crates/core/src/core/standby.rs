@@ -134,7 +134,7 @@ impl Core {
                 Turn::step(crowd, look.pace.median().unwrap_or_default(), ttl)
             };
             self.eligibility.app.note_free(now);
-            self.eligibility.turn.note_free(now, step);
+            self.eligibility.turn.note_free(now, ttl, step);
         }
         if is_free && self.eligibility.may_campaign(now) && self.draws.nonce.is_some() {
             self.search.has_decided = true;

@@ -11,6 +11,7 @@ use crate::name::Owner;
 use crate::reply::{Answer, Claim, RunId, Verdict};
 use crate::timing::{Timing, TimingConfig};
 
+mod aside;
 mod health;
 
 const TIME_0: u64 = 1_700_000_000_000_000;

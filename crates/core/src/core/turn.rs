@@ -1,4 +1,5 @@
-//! Who goes first when the lock is free: a replica of a lower priority stands back for a moment (rule 20).
+//! Who goes first when the lock is free: a replica of a lower priority waits for a moment, and one that has stepped aside
+//! or is idle goes last (rule 20).
 
 use std::time::Duration;
 
@@ -8,19 +9,30 @@ use crate::moment::Moment;
 const SLACK: Duration = Duration::from_millis(30);
 /// To hear of a release, to look, to ask and to be granted the lock, and one to spare.
 const TRIPS: u32 = 5;
+/// The rank behind all priorities.
+const LAST: u32 = 3;
+/// How much longer a replica that goes last waits, so that it does not overtake a slow one.
+const PATIENCE: Duration = Duration::from_millis(500);
 
 /// When it is this replica's turn to ask for a free lock.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Turn {
     /// How many priorities go first.
     rank: u8,
+    /// Until when this replica goes last because it has stepped aside.
+    aside_until: Moment,
+    /// No other replica was seen to lead since then.
+    was_last_leader: bool,
+    is_idle: bool,
+    /// Releases are announced. Where they are not, the others find a free lock only with their next look.
+    hears_releases: bool,
     /// If the lock stays free until then.
     comes_at: Option<Moment>,
 }
 
 impl Turn {
-    pub(super) const fn new(rank: u8) -> Self {
-        Self { rank, comes_at: None }
+    pub(super) fn new(rank: u8) -> Self {
+        Self { rank, ..Self::default() }
     }
 
     /// How long one priority waits for the one before it. `crowd`: for how long candidates spread; `trip`: the way to the
@@ -30,8 +42,13 @@ impl Turn {
     }
 
     /// A quorum would grant the lock to any replica that asks. `step` is asked only where there is somebody to wait for.
-    pub(super) fn note_free(&mut self, now: Moment, step: impl FnOnce() -> Duration) {
-        if self.rank > 0 {
+    pub(super) fn note_free(&mut self, now: Moment, ttl: Duration, step: impl FnOnce() -> Duration) {
+        if self.goes_last(now) {
+            let next_look = if self.hears_releases { Duration::ZERO } else { ttl * 3 / 5 };
+            // Of several that have stepped aside, the latest waits longest.
+            let patience = if self.was_last_leader { PATIENCE * 2 } else { PATIENCE };
+            self.comes_at.get_or_insert_with(|| now + next_look + step() * LAST + patience);
+        } else if self.rank > 0 {
             self.comes_at.get_or_insert_with(|| now + step() * u32::from(self.rank));
         }
     }
@@ -39,6 +56,40 @@ impl Turn {
     /// Another replica holds the lock.
     pub(super) const fn note_taken(&mut self) {
         self.comes_at = None;
+        self.was_last_leader = false;
+    }
+
+    /// This replica leads.
+    pub(super) fn note_won(&mut self) {
+        self.note_taken();
+        self.aside_until = Moment::default();
+    }
+
+    /// A release was announced. Only a replica that goes last needs to know, and it hears at least its own.
+    pub(super) fn note_release(&mut self, now: Moment) {
+        if self.goes_last(now) {
+            self.hears_releases = true;
+            self.comes_at = None;
+        }
+    }
+
+    pub(super) const fn step_aside(&mut self, until: Moment) {
+        self.aside_until = until;
+        self.was_last_leader = true;
+        self.hears_releases = false;
+    }
+
+    pub(super) const fn aside_until(&self) -> Moment {
+        self.aside_until
+    }
+
+    pub(super) const fn set_idle(&mut self, is_idle: bool) {
+        self.is_idle = is_idle;
+        self.comes_at = None;
+    }
+
+    fn goes_last(&self, now: Moment) -> bool {
+        self.is_idle || now < self.aside_until
     }
 
     /// The lock is kept for this replica.
@@ -47,7 +98,7 @@ impl Turn {
     }
 
     pub(super) fn has_come(&self, now: Moment) -> bool {
-        self.rank == 0 || self.comes_at.is_some_and(|at| at <= now)
+        (self.rank == 0 && !self.goes_last(now)) || self.comes_at.is_some_and(|at| at <= now)
     }
 
     /// When it comes, if that is known.

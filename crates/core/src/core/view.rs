@@ -3,7 +3,7 @@
 use super::Core;
 use super::phase::Phase;
 use crate::evidence::Evidence;
-use crate::leadership::{Belief, Leadership, NodeView, State, Vote};
+use crate::leadership::{Belief, Leadership, NodeView, StandBack, State, Vote};
 use crate::moment::Moment;
 use crate::reply::{Kind, NodeIndex, Token};
 
@@ -38,6 +38,14 @@ impl Core {
             Phase::Waiting { .. } | Phase::Looking(_) | Phase::Stopping if self.search.has_decided => State::Standby,
             Phase::Waiting { .. } | Phase::Looking(_) | Phase::Stopping => State::Starting,
         }
+    }
+
+    /// Whether this replica leaves a free lock to others, and for how long.
+    #[must_use]
+    pub fn stand_back_at(&self, now: Moment) -> Option<StandBack> {
+        let left = |until: Moment| (now < until).then(|| until.since(now));
+        let barred = left(self.eligibility.barred_until).map(StandBack::Barred);
+        barred.or_else(|| left(self.eligibility.turn.aside_until()).map(StandBack::Aside))
     }
 
     /// The leadership whose guarded work has not been reported as stopped.

@@ -35,7 +35,7 @@ async fn control_passes_requests_on() {
     for (path, says, request) in [
         ("/resign?for=30s", "stepping down; not campaigning for 30s", resign(30)),
         ("/resign?for=1m30s", "stepping down; not campaigning for 1m 30s", resign(90)),
-        ("/resign", "stepping down; not campaigning for 8s", resign(8)),
+        ("/resign", "stepping down; standing back for 30s, unless", Request::StepAside { to: None }),
         ("/drain", "draining: the lock is kept", Request::Drain),
     ] {
         let answer = post(&address, path, "content-length: 0\r\n").await;

@@ -6,7 +6,7 @@ const GRACE: Duration = Duration::from_secs(3);
 
 /// What the nodes say whenever they are asked.
 #[derive(Clone, Copy, PartialEq)]
-enum World {
+pub(super) enum World {
     /// Nobody else is there.
     Empty,
     /// Another holds the lock.
@@ -23,7 +23,7 @@ fn tell(bench: &mut Bench, healthy: bool) {
 }
 
 /// Lets time pass while all nodes answer every ask within 2 ms.
-fn pass(bench: &mut Bench, world: World, time: Duration) {
+pub(super) fn pass(bench: &mut Bench, world: World, time: Duration) {
     let end = bench.now + time;
     let mut answered = bench.asks.len().saturating_sub(3);
     while bench.now < end {

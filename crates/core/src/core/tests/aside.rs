@@ -1,0 +1,66 @@
+//! A replica that has stepped aside, or is idle, goes last.
+
+use super::health::{World, pass};
+use super::*;
+
+fn leads(bench: &Bench) -> bool {
+    bench.core.belief().is_some()
+}
+
+fn ask(bench: &mut Bench, request: &Request) {
+    bench.core.handle_request(bench.now, request);
+    bench.collect();
+}
+
+fn stepped_aside() -> Bench {
+    let mut bench = Bench::new(false);
+    pass(&mut bench, World::Empty, ms(100));
+    assert!(leads(&bench));
+    ask(&mut bench, &Request::StepAside { to: None });
+    bench
+}
+
+#[track_caller]
+fn assert_leads_soon_after(bench: &mut Bench, wait: Duration) {
+    pass(bench, World::Empty, wait);
+    assert!(!leads(bench));
+    pass(bench, World::Empty, ms(400));
+    assert!(leads(bench));
+    assert_eq!(bench.core.stand_back_at(bench.now), None);
+}
+
+#[test]
+fn it_leads_again_if_the_lock_stays_free_for_a_second() {
+    let mut bench = stepped_aside();
+    bench.core.handle_wake(bench.now);
+    assert_leads_soon_after(&mut bench, ms(1000));
+}
+
+#[test]
+fn without_announcements_it_waits_for_the_next_look_of_the_others() {
+    assert_leads_soon_after(&mut stepped_aside(), ms(1600));
+}
+
+#[test]
+fn it_goes_before_a_replica_that_has_stepped_aside_later() {
+    let mut bench = stepped_aside();
+    pass(&mut bench, World::Held, ms(200));
+    bench.core.handle_wake(bench.now);
+    assert_leads_soon_after(&mut bench, ms(500));
+}
+
+#[test]
+fn a_standby_does_not_step_aside() {
+    let mut bench = Bench::new(false);
+    ask(&mut bench, &Request::StepAside { to: None });
+    assert_leads_soon_after(&mut bench, Duration::ZERO);
+}
+
+#[test]
+fn an_idle_replica_stops_waiting_when_it_has_work() {
+    let mut bench = Bench::new(false);
+    ask(&mut bench, &Request::Idle(true));
+    pass(&mut bench, World::Empty, ms(200));
+    ask(&mut bench, &Request::Idle(false));
+    assert_leads_soon_after(&mut bench, Duration::ZERO);
+}
