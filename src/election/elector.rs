@@ -76,6 +76,9 @@ impl ElectorBuilder {
     /// that cannot be reached is not an error.
     pub fn start(self) -> Result<Elector, ElectorError> {
         let lock = LockName::parse(&self.lock).map_err(ElectorError::Lock)?;
+        if !lock.as_str().is_ascii() {
+            tracing::warn!(%lock, "the lock's name is not ASCII: a name that looks the same may be another lock");
+        }
         let identity = self.identity.unwrap_or_else(identity::default_identity);
         let identity = Identity::parse(&identity).map_err(ElectorError::Identity)?;
         let timing = Timing::new(&self.timing).map_err(ElectorError::Timing)?;

@@ -14,6 +14,8 @@ pub const ASIDE: Duration = Duration::from_secs(30);
 pub enum Request {
     /// The guarded work of this leadership has stopped.
     WorkStopped(Token),
+    /// The guarded work of this leadership was killed and still lives: keep the lock until it has stopped.
+    WorkSurvives(Token),
     /// Step down in order, and do not campaign for a while.
     Resign {
         /// Why.

@@ -71,7 +71,7 @@ const MAX_ANSWER_BYTES: usize = 256 * 1024;
 /// Asks the local replica to step down.
 pub async fn resign(config: ResignConfig) -> CommandOutput {
     let ResignConfig { control, stand_back, to } = config;
-    let time = Option::<Duration>::from(stand_back).map(|time| format!("for={}ms", time.as_millis()));
+    let time = stand_back.map(|time| format!("for={}ms", time.as_millis()));
     // An identity has no letter that would mean something else in a query.
     let to = to.map(|to| format!("to={to}"));
     let query = time.into_iter().chain(to).collect::<Vec<_>>().join("&");

@@ -189,6 +189,9 @@ impl Core {
     pub(super) fn advance_leading(&mut self, now: Moment) {
         let Phase::Leading(leading) = &mut self.phase else { return };
         if let Some(stopping) = &mut leading.stopping {
+            if self.eligibility.work_survives && stopping.reason.is_voluntary() {
+                stopping.extends_until = Some(leading.deadline);
+            }
             if stopping
                 .extends_until
                 .is_some_and(|until| until <= now || leading.deadline - self.config.terms.timing.grace() <= now)
@@ -296,6 +299,7 @@ impl Core {
             return;
         }
         self.eligibility.work = None;
+        self.eligibility.work_survives = false;
         match &self.phase {
             Phase::Leading(Leading { stopping: Some(stopping), .. }) if !stopping.reason.is_voluntary() => {
                 let reason = stopping.reason;
@@ -333,6 +337,10 @@ impl Core {
         self.report(Event::SteppedDown { token: claim.token, reason, at });
         let look_at = now + self.config.terms.timing.ttl() / 40;
         self.phase = if is_shutdown { Phase::Stopping } else { Phase::Waiting { look_at } };
+        if self.eligibility.work_survives {
+            // The keys keep other replicas away for as long as they last.
+            return;
+        }
         let nodes: Vec<NodeIndex> = (0..self.nodes.len()).collect();
         self.start_release(now, attempt, &nodes, release_of(&claim, Ended::Released, successor));
         if let Some(release) = &mut self.releasing {

@@ -208,6 +208,7 @@ impl Core {
         self.expire(now);
         match request {
             Request::WorkStopped(token) => self.handle_work_stopped(now, *token),
+            Request::WorkSurvives(token) => self.eligibility.work_survives |= self.eligibility.work == Some(*token),
             Request::Resign { reason, stand_back } => {
                 self.stand_back(now, *stand_back);
                 self.step_down(now, *reason);

@@ -134,7 +134,8 @@ impl Core {
                 Turn::step(crowd, look.pace.median().unwrap_or_default(), ttl)
             };
             self.eligibility.app.note_free(now);
-            self.eligibility.turn.note_free(now, ttl, step);
+            let next_look = if self.lock.standbys > 0 { Duration::ZERO } else { ttl * 3 / 5 };
+            self.eligibility.turn.note_free(now, next_look, step);
         }
         if is_free && self.eligibility.may_campaign(now) && self.draws.nonce.is_some() {
             self.search.has_decided = true;

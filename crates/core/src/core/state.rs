@@ -51,6 +51,8 @@ pub(super) struct Eligibility {
     pub(super) turn: Turn,
     /// Guarded work that has not been reported as stopped.
     pub(super) work: Option<Token>,
+    /// That work was killed, and still lives.
+    pub(super) work_survives: bool,
 }
 
 impl Eligibility {
@@ -62,6 +64,7 @@ impl Eligibility {
             barred_until: Moment::default(),
             turn: Turn::new(rank),
             work: None,
+            work_survives: false,
         }
     }
 

@@ -31,6 +31,8 @@ struct Bench {
     /// By node: which run answers, and how far its wall clock is stepped.
     runs: Vec<u64>,
     step_us: Vec<i64>,
+    /// By node: the largest token.
+    tokens: Vec<u64>,
 }
 
 impl Bench {
@@ -59,7 +61,8 @@ impl Bench {
         let mut core = Core::new(setting, now);
         core.supply([1; 16]);
         let runs = (1..).take(nodes).collect();
-        let mut bench = Self { core, now, asks: vec![], events: vec![], runs, step_us: vec![0; nodes] };
+        let mut bench =
+            Self { core, now, asks: vec![], events: vec![], runs, step_us: vec![0; nodes], tokens: vec![0; nodes] };
         bench.core.handle_timeout(now);
         bench.collect();
         bench
@@ -127,7 +130,7 @@ impl Bench {
             owner: None,
             owner_token: None,
             left: Some(Duration::ZERO),
-            token: 0,
+            token: self.tokens[node],
             over: 0,
             ttl: Duration::ZERO,
             time_us: (TIME_0 + local).checked_add_signed(self.step_us[node]).unwrap(),
@@ -137,6 +140,9 @@ impl Bench {
     }
 
     fn reply_to(&mut self, node: NodeIndex, ask: &NodeRequest, outcome: Outcome, sent: Moment) {
+        if let Outcome::Answer(answer) = &outcome {
+            self.tokens[node] = answer.token;
+        }
         let op = ask.what.op();
         let reply = Reply { attempt: ask.attempt, round: ask.round, node, op, sent, received: self.now, outcome };
         self.core.handle_reply(self.now, reply);
@@ -1171,4 +1177,25 @@ fn clocks_that_stand_still_are_reported_once_and_leave_the_healthy_node_alone() 
     assert_eq!(errors, [Some(Kind::Clock), Some(Kind::Clock), None]);
     let changes = bench.events.iter().filter(|event| matches!(event, Event::Node { .. })).count();
     assert_eq!(changes, 2, "{:?}", bench.events);
+}
+
+#[test]
+fn work_that_survives_its_kill_keeps_the_lock_until_it_has_stopped() {
+    let mut bench = Bench::new(true);
+    health::pass(&mut bench, health::World::Empty, ms(100));
+    let token = bench.core.work().unwrap();
+    bench.core.handle_request(bench.now, &Request::Shutdown);
+    bench.core.handle_request(bench.now, &Request::WorkSurvives(token));
+    // Twice the stop timeout.
+    health::pass(&mut bench, health::World::Empty, ms(20_000));
+    assert!(bench.core.belief().is_some());
+    let has_released = |bench: &Bench| bench.asks.iter().any(|(_, ask)| matches!(ask.what, Operation::Release { .. }));
+
+    let mut cut_off = bench.clone();
+    cut_off.sleep(ms(2000));
+    assert!(cut_off.core.belief().is_none() && !has_released(&cut_off));
+
+    bench.core.handle_request(bench.now, &Request::WorkStopped(token));
+    bench.collect();
+    assert!(has_released(&bench));
 }

@@ -42,9 +42,10 @@ impl Turn {
     }
 
     /// A quorum would grant the lock to any replica that asks. `step` is asked only where there is somebody to wait for.
-    pub(super) fn note_free(&mut self, now: Moment, ttl: Duration, step: impl FnOnce() -> Duration) {
+    /// `next_look`: how long the others may need to notice, unless releases are announced.
+    pub(super) fn note_free(&mut self, now: Moment, next_look: Duration, step: impl FnOnce() -> Duration) {
         if self.goes_last(now) {
-            let next_look = if self.hears_releases { Duration::ZERO } else { ttl * 3 / 5 };
+            let next_look = if self.hears_releases { Duration::ZERO } else { next_look };
             // Of several that have stepped aside, the latest waits longest.
             let patience = if self.was_last_leader { PATIENCE * 2 } else { PATIENCE };
             self.comes_at.get_or_insert_with(|| now + next_look + step() * LAST + patience);
@@ -76,7 +77,6 @@ impl Turn {
     pub(super) const fn step_aside(&mut self, until: Moment) {
         self.aside_until = until;
         self.was_last_leader = true;
-        self.hears_releases = false;
     }
 
     pub(super) const fn aside_until(&self) -> Moment {
