@@ -2,7 +2,7 @@
 //!
 //! The kubelet runs `drain` when it begins to stop a pod, and sends SIGTERM to a sidecar when the app has exited. If the
 //! app has not exited when the pod's grace period is over, the kubelet kills it and sends that SIGTERM at about the same
-//! moment. So the lock is then kept until the app is surely gone.
+//! moment, or with a grace period of 1 s a second before. So the lock is then kept until the app is surely gone.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -13,21 +13,24 @@ use tracing::info;
 use crate::clock::{self, BootTimer, Moment};
 use crate::driver::watch::Watch;
 
-/// An app that needs longer than this may have been killed.
-const PROMPT: Duration = Duration::from_secs(5);
+/// A little less than the shortest grace period, which is 1 s. An earlier SIGTERM means that the app has exited.
+const PROMPT: Duration = Duration::from_millis(900);
+/// The kubelet gives an app 2 s however short the grace period is, and kills the sidecar after 3 s at the earliest.
+const MIN_APP_LIFE: Duration = Duration::from_millis(2500);
 /// The kubelet counts in whole seconds, so that it may be late by one. It kills a sidecar two seconds after the SIGTERM.
 const KILLED_WITHIN: Duration = Duration::from_secs(1);
 
 /// Knows when this replica was asked to drain.
 pub(super) struct PodEnd {
     drained: Arc<OnceLock<Moment>>,
+    watch: Watch,
 }
 
 impl PodEnd {
     /// Must be called inside a tokio runtime.
     pub(super) fn watch(mut watch: Watch) -> Self {
-        let drained = Arc::new(OnceLock::new());
-        let at = Arc::clone(&drained);
+        let end = Self { drained: Arc::default(), watch: watch.clone() };
+        let at = Arc::clone(&end.drained);
         tokio::spawn(async move {
             while !watch.leadership().draining {
                 if !watch.changed().await {
@@ -36,17 +39,20 @@ impl PodEnd {
             }
             at.get_or_init(clock::now);
         });
-        Self { drained }
+        end
     }
 
     /// To be called on SIGTERM. Waits until an app that may have been killed is gone.
     pub(super) async fn outlive_app(&self) -> io::Result<()> {
         let now = clock::now();
-        if self.drained.get().is_some_and(|at| now.since(*at) >= PROMPT) {
+        if let Some(&drained) = self.drained.get()
+            && now.since(drained) >= PROMPT
+            && self.watch.leadership().belief(now).is_some()
+        {
             let reason = "the app may have used up the pod's grace period, and be about to be killed";
             info!(reason, "keeping the lock for 1 s more");
             let timer = BootTimer::new()?;
-            timer.arm(now + KILLED_WITHIN)?;
+            timer.arm((now + KILLED_WITHIN).max(drained + MIN_APP_LIFE))?;
             timer.fired().await?;
         }
         Ok(())

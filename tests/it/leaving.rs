@@ -116,6 +116,16 @@ fn leave_once(scene: &Scene, lock: &str, run: usize, rng: &mut Rng) {
 /// When a pod's grace period is over, the kubelet kills the app and sends SIGTERM to the sidecar at about the same moment.
 #[test]
 fn the_lock_outlives_an_app_that_uses_up_its_grace_period() {
+    outlives_the_app(Duration::from_secs(6));
+}
+
+/// With a grace period of 1 s, the kubelet kills the app a second after that SIGTERM.
+#[test]
+fn mended_the_lock_outlives_an_app_with_one_second_of_grace() {
+    outlives_the_app(Duration::from_secs(1));
+}
+
+fn outlives_the_app(grace: Duration) {
     let servers = Servers::start(1);
     let start = |identity: &str| {
         let replica = ReplicaOptions::new("slow-app", identity, &servers.urls()).args(SETTINGS).start();
@@ -125,12 +135,12 @@ fn the_lock_outlives_an_app_that_uses_up_its_grace_period() {
     let [a, b] = ["a", "b"].map(start);
     eventually("b knows a", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
     assert_eq!(a.command(&["drain"]).code, 0);
-    let_time_pass("what a slow app takes to stop", Duration::from_secs(6));
+    let_time_pass("the pod's grace period", grace);
     assert!(a.leads(), "the app may still work");
     let told = boot_ms();
     a.term();
     let elected = b.wait_elected(1, SOON).number("boot_ms").unwrap();
-    figure("from SIGTERM, 6 s after drain, to the next leader", &format!("{} ms", elected - told));
+    figure(&format!("from SIGTERM, {grace:?} after drain, to the next leader"), &format!("{} ms", elected - told));
     assert!(elected - told >= 1000);
     assert_eq!(a.wait_exit(SOON), 0);
 }
