@@ -11,11 +11,11 @@ global: {imageRegistry: ""}
 commonLabels: {}
 commonAnnotations: {}
 image: {repository: redleader, tag: "", digest: "", pullPolicy: ""}
-# Only whether there is a port, an image and a command counts here: your chart has the container.
+# Only the first port, and whether there is an image and a command, count here: your chart has the container.
 app: {image: "", command: [], port: null, ports: [], serviceAccountToken: false}
 wrap: {enabled: false, onExit: "", onLost: "", stopSignal: "", onElected: "", onSteppedDown: "", hookTimeout: ""}
 preferZones: []
-appReady: {check: "", every: "", failures: null, grace: ""}
+appReady: {detect: true, check: "", every: "", failures: null, grace: ""}
 leadershipFile: ""
 redis:
   addresses: []

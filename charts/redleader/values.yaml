@@ -91,6 +91,9 @@ wrap:
 preferZones: []
 
 appReady:
+  # Prefer replicas whose app is there, by its first port and the pod's status, and let a rollout in mode `label` wait
+  # for it. Turn it off for an app that opens its port only when it leads.
+  detect: true
   # Campaign only while the app is healthy: `http://127.0.0.1:PORT/PATH`, `file:PATH`, or with `wrap.enabled`
   # `exec:COMMAND`.
   check: ""
@@ -98,7 +101,8 @@ appReady:
   every: ""
   # How many failed checks in a row make a leader step down; by default 3.
   failures: null
-  # After this long without any leader, a replica with an unhealthy app may lead; by default 1m.
+  # After this long without any leader, a replica with an unhealthy app may lead; by default 1m. A rollout waits as
+  # long for the app's port.
   grace: ""
 
 # Keep the JSON of `/leader` in this file, in a directory of its own that the app's container sees too.

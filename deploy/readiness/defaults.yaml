@@ -3,6 +3,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {name: redleader-defaults}
 data:
+  REDLEADER_APP_DETECT: "on"
   REDLEADER_CLOCK_MARGIN: 10%
   REDLEADER_GRACE: 3s
   REDLEADER_HANDOVER_DELAY: 3s

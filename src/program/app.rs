@@ -386,7 +386,8 @@ impl Reporting {
         endpoints: &Endpoints,
     ) -> Self {
         if let Some(app_ready) = app_ready {
-            tokio::spawn(app_ready::watch(app_ready, endpoints.requests.clone()));
+            let pod = publishing.as_ref().map(Publishing::own_pod).unwrap_or_default();
+            tokio::spawn(app_ready::watch(app_ready, endpoints.requests.clone(), endpoints.watch.clone(), pod));
         }
         let Endpoints { watch, metrics, reporter, .. } = endpoints;
         let file =

@@ -6,38 +6,35 @@
 mod blocking;
 mod check;
 mod command;
+mod detect;
 mod failure;
 mod http;
-
-use std::time::Duration;
+mod presence;
+mod settings;
+mod sockets;
 
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tracing::{debug, info, warn};
 
 use crate::driver::requests::Requests;
+use crate::driver::watch::Watch;
 use crate::program::cli::Environment;
+use crate::program::kubernetes::OwnPod;
 use redleader_core::request::Request;
 
 use blocking::BlockingCall;
 pub use check::{Check, CheckError};
 pub use failure::Failure;
+pub use settings::AppReady;
 
-/// How the app is checked, and what the results mean.
-#[derive(Clone, Debug)]
-pub struct AppReady {
-    /// The check.
-    pub check: Check,
-    /// The time between two checks. A check may take no longer.
-    pub every: Duration,
-    /// After so many failures in a row the app counts as unhealthy.
-    pub failures: u32,
-    /// An unhealthy replica may lead only after nobody has led for this long.
-    pub grace: Duration,
+/// Checks the app, detects it, or both, until the election has ended.
+pub async fn watch(ready: AppReady, requests: Requests, watch: Watch, pod: OwnPod) {
+    tokio::join!(keep_checking(ready.clone(), &requests), detect::watch(&ready, &requests, watch, pod));
 }
 
 /// Checks the app until the election has ended. One success makes it healthy, a number of failures in a row unhealthy.
-pub async fn watch(ready: AppReady, requests: Requests) {
-    let AppReady { check, every, failures: max_failures, grace: _ } = ready;
+async fn keep_checking(ready: AppReady, requests: &Requests) {
+    let AppReady { check: Some(check), every, failures: max_failures, .. } = ready else { return };
     let mut checker = Checker::new(check);
     let mut ticks = interval(every);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -1,7 +1,7 @@
 //! App health as a condition of leadership, with every kind of check.
 
 use std::io::{Read, Write};
-use std::net::TcpListener;
+use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -10,8 +10,8 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::support::{
-    Flavour, Judge, Replica, ReplicaOptions, Server, ServerOptions, Servers, TempDir, boot_ms, eventually, figure,
-    stays_true,
+    Flavour, Judge, Port, Replica, ReplicaOptions, Server, ServerOptions, Servers, TempDir, boot_ms, eventually,
+    figure, stays_true,
 };
 
 const SOON: Duration = Duration::from_secs(30);
@@ -346,4 +346,45 @@ fn an_invalid_check_is_refused_and_one_that_cannot_run_is_logged() {
     let a = replica(&nodes, "refused", "a", &format!("exec:{}", program.display()));
     let line = a.wait_for_message("app not healthy", 1, SOON);
     assert!(line.text("reason").contains("cannot run the command"), "{:?}", line.json);
+}
+
+/// A sidecar as the charts set it up, for an app with this port.
+fn detecting(nodes: &Servers, who: &str, port: &Port) -> ReplicaOptions {
+    let options = ReplicaOptions::new("detect", who, &nodes.urls()).args(SETTINGS);
+    options.env("REDLEADER_APP_DETECT", &port.number().to_string())
+}
+
+#[test]
+fn mended_the_lock_goes_to_a_replica_whose_app_has_its_port_open() {
+    let (nodes, ports) = (Servers::start(1), [(); 3].map(|()| Port::claim()));
+    // As an app that binds the pod's address only.
+    let tcp = TcpListener::bind(("127.0.0.2", ports[0].number())).unwrap();
+    let udp = UdpSocket::bind(ports[1].address()).unwrap();
+    let a = detecting(&nodes, "a", &ports[0]).start();
+    a.wait_elected(1, SOON);
+    let b = detecting(&nodes, "b", &ports[1]).args(["--priority", "low"]).start();
+    let without = detecting(&nodes, "c", &ports[2]).start();
+    for standby in [&b, &without] {
+        eventually("it knows the leader", SOON, || (standby.leader_json()["holder"] == "a").then_some(()));
+    }
+    drop(tcp);
+    assert_eq!(a.wait_for_message("stepped down", 1, TTL * FACTOR).text("reason"), "app-unhealthy");
+    b.wait_elected(1, SOON);
+    assert!(without.logged("elected").is_empty());
+    assert_eq!(b.command(&["drain"]).code, 0);
+    eventually("b drains", SOON, || (b.leader_json()["state"] == "draining").then_some(()));
+    drop(udp);
+    stays_true("an app that shuts down may still work", EVERY * FAILURES * FACTOR, || b.leads());
+    Judge::check_replicas([&a, &b, &without]).assert_clean("detection");
+}
+
+#[test]
+fn an_app_that_opens_its_port_only_when_it_leads_gets_the_lock_and_keeps_it() {
+    let (nodes, port) = (Servers::start(1), Port::claim());
+    let a = detecting(&nodes, "a", &port).start();
+    a.wait_elected(1, SOON);
+    assert!(a.logged("app not detected")[0].text("reason").contains("--app-detect"));
+    let _app = TcpListener::bind(port.address()).unwrap();
+    a.wait_for_message("app detected", 1, SOON);
+    stays_true("it leads", GRACE + TTL / 2, || a.leads());
 }

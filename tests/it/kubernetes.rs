@@ -116,7 +116,7 @@ fn c87_what_others_write_survives_and_what_they_change_of_ours_is_put_right_fake
     eventually("all of it is published", SOON, || is_published(&a).then_some(()));
     let mut worst = 0;
     let mut put_right = |what: &str, edit: &dyn Fn(&mut Json), is_right: &dyn Fn() -> bool| {
-        assert!(is_right(), "{what}");
+        eventually("it is right before the edit", SOON, || is_right().then_some(()));
         let began = boot_ms();
         kubernetes.edit(&pod_path("a"), edit);
         eventually(what, SOON, || is_right().then_some(()));

@@ -133,8 +133,9 @@ const RUN: [(&str, &str); 8] = [
 
 const WAIT: [(&str, &str); 2] = [("--workload", ""), ("--output", "text")];
 
-const APP: [(&str, &str); 5] = [
+const APP: [(&str, &str); 6] = [
     ("--app-ready", ""),
+    ("--app-detect", "off"),
     ("--app-ready-every", "1s"),
     ("--app-ready-failures", "3"),
     ("--app-grace", "1m"),

@@ -52,13 +52,20 @@ spec:
     - name: defaults
       expression: >-
         variables.mode == 'label' ? {{ toJson $label.own }} : {{ toJson $readiness.own }}
+    # In mode readiness the sidecar cannot read its pod, so it gets the ports of the first container.
+    - name: ports
+      expression: >-
+        variables.mode == 'label' || variables.data[?'REDLEADER_APP_DETECT'].orValue('') != 'on' ? ''
+        : object.spec.containers[0].?ports.orValue([]).filter(p, p.?protocol.orValue('TCP') != 'SCTP')
+        .map(p, string(p.containerPort)).join(',')
     - name: env
       expression: >-
         [dyn({'name': dyn('REDLEADER_LOCK'), 'value': dyn(variables.lock)})]
         + (variables.defaults.filter(k, !(k in variables.data))
         + variables.data.filter(k, k.startsWith('REDLEADER_') && k != 'REDLEADER_LOCK'))
         .filter(k, !('redleader.dev/' + k in variables.annotations))
-        .map(k, dyn({'name': dyn(k), 'value': dyn(variables.data[?k].orValue(variables.defaults[?k].orValue('')))}))
+        .map(k, dyn({'name': dyn(k), 'value': dyn(k == 'REDLEADER_APP_DETECT' && variables.ports != ''
+        ? variables.ports : variables.data[?k].orValue(variables.defaults[?k].orValue('')))}))
         + variables.annotations.filter(k, k.startsWith('redleader.dev/REDLEADER_') && k != 'redleader.dev/REDLEADER_LOCK')
         .map(k, dyn({'name': dyn(k.substring(14)), 'value': dyn(variables.annotations[k])}))
     - name: sidecar

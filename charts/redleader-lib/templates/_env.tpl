@@ -35,7 +35,7 @@ twice. (list VARIABLES…)
 {{ include "redleader.nodesEnv" . }}
 {{- $app := .Values.appReady | default dict -}}
 {{- $wrap := .Values.wrap -}}
-{{- range $variable, $value := dict "RENEW_EVERY" .Values.renewEvery "GRACE" (include "redleader.grace" .) "HANDOVER_DELAY" (include "redleader.handoverDelay" .) "STOP_TIMEOUT" .Values.stopTimeout "LISTEN" (include "redleader.listen" .) "LOG_LEVEL" .Values.logLevel "APP_READY" $app.check "APP_READY_EVERY" $app.every "APP_READY_FAILURES" $app.failures "APP_GRACE" $app.grace "LEADERSHIP_FILE" .Values.leadershipFile }}
+{{- range $variable, $value := dict "RENEW_EVERY" .Values.renewEvery "GRACE" (include "redleader.grace" .) "HANDOVER_DELAY" (include "redleader.handoverDelay" .) "STOP_TIMEOUT" .Values.stopTimeout "LISTEN" (include "redleader.listen" .) "LOG_LEVEL" .Values.logLevel "APP_DETECT" .RedleaderDetect "APP_READY" $app.check "APP_READY_EVERY" $app.every "APP_READY_FAILURES" $app.failures "APP_GRACE" $app.grace "LEADERSHIP_FILE" .Values.leadershipFile }}
 {{- if $value }}
 - name: REDLEADER_{{ $variable }}
   value: {{ $value | toString | quote }}

@@ -85,7 +85,8 @@ container that puts the binary where the app's container finds it.
   volumeMounts:
     - {name: redleader-bin, mountPath: /run/redleader/bin}
 {{- else }}
-- {{ include "redleader.container" . | nindent 2 | trim }}
+{{- $besideApp := set (omit . "RedleaderDetect") "RedleaderDetect" (include "redleader.detect" .) }}
+- {{ include "redleader.container" $besideApp | nindent 2 | trim }}
   # Native: the app gets SIGTERM first, and leadership is extended until it is gone.
   restartPolicy: Always
 {{- end }}

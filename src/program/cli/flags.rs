@@ -160,6 +160,12 @@ pub struct AppArgs {
     /// An app that only runs on the leader cannot be checked before it leads: check what it depends on instead.
     #[arg(long, value_name = "CHECK", env = "REDLEADER_APP_READY", hide_env_values = true)]
     pub app_ready: Option<String>,
+    /// For a sidecar: let other replicas go first while the app is not there. on, off, or the app's ports.
+    ///
+    /// It looks at open ports and, with --kube-label or --kube-condition, at the pod's containers.
+    #[arg(long, value_name = "on|off|PORTS", default_value = "off")]
+    #[arg(env = "REDLEADER_APP_DETECT", hide_env_values = true)]
+    pub app_detect: String,
     /// How often the app is checked, and how long a check may take.
     #[arg(long, value_name = "DURATION", default_value = "1s")]
     #[arg(env = "REDLEADER_APP_READY_EVERY", hide_env_values = true, allow_hyphen_values = true)]

@@ -1,5 +1,6 @@
 //! The app that leadership is for: its health check, and the file that it reads.
 
+use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -10,10 +11,11 @@ use crate::program::config::fault::Faults;
 use crate::program::config::value;
 use redleader_core::timing::Timing;
 
-/// The health check. The values of its other flags are checked even if there is none, to find mistakes early.
+/// Health check and detection. Their other flags are checked even if there is neither, to find mistakes early.
 pub(super) fn ready(args: &AppArgs, timing: Option<&Timing>, faults: &mut Faults) -> Option<AppReady> {
     let check = faults.not_empty("--app-ready", args.app_ready.as_deref());
     let check = check.and_then(|check| faults.check("--app-ready", parse_check(check)));
+    let detect = faults.check("--app-detect", parse_detect(&args.app_detect)).flatten();
     let every = faults.duration("--app-ready-every", Some(&args.app_ready_every));
     let failures = faults.check("--app-ready-failures", value::count(&args.app_ready_failures));
     let grace = faults.duration("--app-grace", Some(&args.app_grace));
@@ -28,12 +30,25 @@ pub(super) fn ready(args: &AppArgs, timing: Option<&Timing>, faults: &mut Faults
             faults.add(flag, ValueError::TooLarge);
         }
     }
-    let check = check?;
     // Another replica's leadership that is shorter than the ttl could go unnoticed.
-    if timing.zip(grace).is_some_and(|(timing, grace)| grace < timing.ttl()) {
+    let ttl = timing.map(Timing::ttl).unwrap_or_default();
+    if check.is_some() && grace.is_some_and(|grace| grace < ttl) {
         faults.add("--app-grace", ValueError::TooSmall("the ttl"));
     }
-    Some(AppReady { check, every: every?, failures: failures?, grace: grace? })
+    if check.is_none() && detect.is_none() {
+        return None;
+    }
+    // The charts turn detection on, so it has to work with every ttl.
+    Some(AppReady { check, detect, every: every?, failures: failures?, grace: grace?.max(ttl) })
+}
+
+/// `None`: off; else the app's ports, if any are given.
+fn parse_detect(text: &str) -> Result<Option<Vec<u16>>, ValueError> {
+    if let Ok(is_on) = value::switch(text) {
+        return Ok(is_on.then(Vec::new));
+    }
+    let ports = value::plain(text)?.split(',').map(|port| port.trim().parse().map(NonZeroU16::get));
+    ports.collect::<Result<_, _>>().map(Some).map_err(|_| ValueError::OneOf("on, off, or ports such as 8080,8443"))
 }
 
 fn parse_check(text: &str) -> Result<Check, ValueError> {
@@ -97,7 +112,7 @@ mod tests {
         assert!(config.app_ready.is_none() && config.leadership_file.is_none());
         let config = run("--app-ready file:/run/ready --leadership-file leader.json").unwrap();
         let ready = config.app_ready.unwrap();
-        assert_eq!(ready.check, Check::File("/run/ready".into()));
+        assert_eq!(ready.check, Some(Check::File("/run/ready".into())));
         assert_eq!((ready.every, ready.failures), (Duration::from_secs(1), 3));
         assert_eq!(ready.grace, Duration::from_secs(60));
         assert_eq!(config.leadership_file, Some("leader.json".into()));
@@ -109,6 +124,7 @@ mod tests {
             ("--app-ready EMPTY", "--app-ready: is empty"),
             ("--app-ready /run/ready", "--app-ready: must be an http:// URL, file:PATH or exec:COMMAND"),
             ("--app-ready file:a --app-grace 7s", "--app-grace: must be at least the ttl"),
+            ("--app-detect 80,0", "--app-detect: must be one of: on, off, or ports such as 8080,8443"),
             ("--app-ready-every 5ms", "--app-ready-every: must be at least 10ms"),
             ("--app-ready-every 25h", "--app-ready-every: is too large"),
             ("--app-grace 1", "--app-grace: has no unit: write it like 500ms, 8s or 1m30s"),

@@ -39,7 +39,8 @@ pub(super) fn live(endpoints: &Endpoints) -> Response {
 }
 
 /// `/routez`: 503 while the pod may be labelled as the leader and this replica does not lead, else 200. Routing by the
-/// label is then right even while the API server refuses to change the label.
+/// label is then right even while the API server refuses to change the label. A standby also answers 503 while its app
+/// starts, so that a rollout waits.
 pub(super) fn routed(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
     let may_be_labelled = endpoints.routing.as_ref().map(Routing::may_be_labelled);
@@ -47,6 +48,9 @@ pub(super) fn routed(endpoints: &Endpoints) -> Response {
     match may_be_labelled {
         None => line(StatusCode::OK, "no label is published, so nothing is routed by it"),
         Some(_) if leads => line(StatusCode::OK, endpoints.watch.reason(&leadership, now)),
+        Some(false) if endpoints.routing.as_ref().is_some_and(Routing::awaits_app) => {
+            line(StatusCode::SERVICE_UNAVAILABLE, "waiting for the app to start (--app-detect)")
+        }
         Some(false) => line(StatusCode::OK, "the pod is not labelled as the leader"),
         Some(true) => line(
             StatusCode::SERVICE_UNAVAILABLE,

@@ -31,7 +31,9 @@ mod settings;
 mod routing;
 mod failure;
 mod api;
+mod containers;
 mod pod;
+mod own_pod;
 mod notation;
 mod snapshot;
 mod publisher;
@@ -47,8 +49,10 @@ mod first_label;
 pub mod rights;
 
 pub use api::{Api, ConnectError};
+pub use containers::AppContainer;
 pub use failure::Failure;
 pub use first_label::{FirstLabel, Selector};
+pub use own_pod::OwnPod;
 pub use routing::Routing;
 pub(crate) use settings::is_object_name;
 pub use settings::{PodName, Settings};
@@ -70,7 +74,7 @@ pub struct Publishing {
     publishers: JoinSet<()>,
     /// They end with the process.
     others: JoinSet<()>,
-    routing: Option<Routing>,
+    own_pod: OwnPod,
 }
 
 /// How long publishing the end of a leadership may take after the lock was released. It delays only the exit of this
@@ -126,13 +130,19 @@ impl Publishing {
             others.spawn(pod::watch(Arc::clone(&api), settings.pod.clone(), pods));
         }
         others.spawn(rights::report(api, settings.clone()));
-        Ok(Self { publishers, others, routing })
+        Ok(Self { publishers, others, own_pod: OwnPod { latest: Some(context.own_pod), routing } })
     }
 
     /// What `/routez` answers from; `None`: no label is published.
     #[must_use]
     pub fn routing(&self) -> Option<Routing> {
-        self.routing.clone()
+        self.own_pod.routing.clone()
+    }
+
+    /// The replica's pod, for the detection of its app.
+    #[must_use]
+    pub fn own_pod(&self) -> OwnPod {
+        self.own_pod.clone()
     }
 
     /// Waits until the end of leadership is published, for [`FINAL_PUBLISH_LIMIT`] at most. To be called when the

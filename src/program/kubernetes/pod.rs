@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tracing::debug;
 
 use super::api::Api;
+use super::containers::{AppContainer, ContainerStatus, PodSpec};
 use super::failure::Failure;
 use super::settings::PodName;
 use crate::metrics::publishing::Code;
@@ -35,6 +36,7 @@ pub(super) const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-co
 #[serde(default)]
 pub(super) struct Pod {
     pub(super) metadata: ObjectMeta,
+    spec: PodSpec,
     status: Status,
 }
 
@@ -42,13 +44,8 @@ pub(super) struct Pod {
 #[serde(default, rename_all = "camelCase")]
 struct Status {
     conditions: Vec<PodCondition>,
-    container_statuses: Vec<Container>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Container {
-    restart_count: u32,
+    init_container_statuses: Vec<ContainerStatus>,
+    container_statuses: Vec<ContainerStatus>,
 }
 
 impl Pod {
@@ -94,6 +91,12 @@ impl Pod {
     /// The kubelet's condition.
     pub(super) fn ready(&self) -> Option<&PodCondition> {
         self.status.conditions.iter().find(|condition| condition.type_ == "Ready")
+    }
+
+    /// The containers of the app.
+    pub(super) fn app(&self) -> Vec<AppContainer> {
+        let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
+        self.spec.app(&statuses.collect::<Vec<_>>())
     }
 
     /// Whether a container has been restarted, init containers apart.

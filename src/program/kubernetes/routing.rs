@@ -1,25 +1,38 @@
-//! What `/routez` needs to know of the label.
+//! What `/routez` needs to know of the label and the app.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Whether Services may send traffic to this pod because of its label.
 #[derive(Clone, Debug)]
-pub struct Routing(Arc<AtomicBool>);
+pub struct Routing {
+    may_be_labelled: Arc<AtomicBool>,
+    awaits_app: Arc<AtomicBool>,
+}
 
 impl Routing {
     /// The state before anything is known of the label: an earlier run of the container may have left one.
     pub(super) fn unknown() -> Self {
-        Self(Arc::new(AtomicBool::new(true)))
+        Self { may_be_labelled: Arc::new(AtomicBool::new(true)), awaits_app: Arc::default() }
     }
 
     pub(super) fn set(&self, may_be_labelled: bool) {
-        self.0.store(may_be_labelled, Ordering::Release);
+        self.may_be_labelled.store(may_be_labelled, Ordering::Release);
     }
 
     /// Whether the pod is, or may be, labelled as the leader.
     #[must_use]
     pub fn may_be_labelled(&self) -> bool {
-        self.0.load(Ordering::Acquire)
+        self.may_be_labelled.load(Ordering::Acquire)
+    }
+
+    pub(super) fn await_app(&self, awaits: bool) {
+        self.awaits_app.store(awaits, Ordering::Release);
+    }
+
+    /// Whether the app is still starting.
+    #[must_use]
+    pub fn awaits_app(&self) -> bool {
+        self.awaits_app.load(Ordering::Acquire)
     }
 }

@@ -1,0 +1,24 @@
+{{/* How a sidecar detects its app: by the first port, if one is known. Values of an older release have no `detect`. */}}
+{{- define "redleader.detect" -}}
+{{- if ne (toString (.Values.appReady).detect) "false" -}}
+{{- $first := include "redleader.ports" . | fromJsonArray | first | default dict -}}
+{{- if and $first.port (ne ($first.protocol | default "TCP") "SCTP") }}{{ int64 $first.port }}{{ else }}on{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* For the notes of a chart: what an upgrade to an app that does not start costs. */}}
+{{- define "redleader.brokenUpgrade" -}}
+{{- $cannot := "cannot promise that an upgrade to an app that crashes or starts slowly costs no request" -}}
+{{- if include "redleader.onlyLeaderReady" . -}}
+Mode {{ include "redleader.mode" . }} {{ $cannot }}, nor one to a missing image: a rollout stops all old pods at once. Mode label can.
+{{- else if eq (toString (.Values.strategy).type) "Recreate" -}}
+The strategy Recreate {{ $cannot }}, nor one to a missing image: it stops all old pods first.
+{{- else if .Values.wrap.enabled -}}
+wrap.enabled {{ $cannot }}: the command runs only on the leader, so a rollout cannot try it first.
+{{- else if or .Values.app.readinessProbe .Values.app.startupProbe -}}
+{{- else if has (include "redleader.detect" .) (list "" "on") -}}
+This release {{ $cannot }}: a rollout waits for the app only if it has a readiness probe, or a port and appReady.detect.
+{{- else -}}
+A new pod is Ready when its app has opened port {{ include "redleader.detect" . }}, or has run for {{ (.Values.appReady).grace | default "1m" }}. If only a leader opens it, set appReady.detect=false.
+{{- end -}}
+{{- end -}}
