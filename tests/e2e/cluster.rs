@@ -12,13 +12,12 @@ use serde_json::Value;
 use crate::caller::exchange;
 use crate::figures::{figure, setting};
 use crate::release::LONG;
+use crate::released::{FIRST, LAST, Released};
 use crate::support::Process;
 use crate::wait::{boot_ms, eventually};
 
 /// The image under test, as it is called in the cluster.
 pub const IMAGE: &str = "localhost/redleader:test";
-/// The image of the last release.
-pub const LAST: &str = "localhost/redleader:last";
 /// The small app, which knows nothing of leadership.
 pub const WEB: &str = "localhost/web:1";
 /// The same under another name: a rollout of a new image.
@@ -38,7 +37,6 @@ pub struct Cluster {
     /// `kubectl proxy`: the API as plain HTTP.
     proxy: Process,
     port: u16,
-    has_last: bool,
 }
 
 impl Cluster {
@@ -49,11 +47,13 @@ impl Cluster {
         let root = PathBuf::from(setting("CLUSTER_DIR").unwrap_or_else(|| "/tmp/redleader-e2e".into()));
         figure("cluster", &format!("two nodes Ready after {:.1} s", seconds_since(began)));
         images(&root);
-        let has_last = last_release(&root);
+        for released in [FIRST, LAST] {
+            import(&root, released);
+        }
         let space = Path::new("/run/netns").join(root.file_name().expect("the cluster's directory has a name"));
         enter(&space).unwrap_or_else(|why| panic!("{}: {why}", space.display()));
         let (proxy, port) = proxy(&root);
-        Self { root, proxy, port, has_last }
+        Self { root, proxy, port }
     }
 
     /// Ends it; nothing is left.
@@ -65,11 +65,6 @@ impl Cluster {
     /// Ends a part of the control plane or of a node, or starts it again: `stop apiserver`.
     pub fn part(&self, what: &str, part: &str) {
         script("cluster", &[what, part]);
-    }
-
-    /// Whether there is an image of the last release.
-    pub fn has_last_release(&self) -> bool {
-        self.has_last
     }
 
     /// The directory with logs and configuration.
@@ -226,8 +221,8 @@ fn images(root: &Path) {
     rustc.args(["--edition", "2024", "-O", "-C", "target-feature=+crt-static", "-C", "strip=symbols"]);
     rustc.args(["--target", &host(), "-o"]).arg(web.join("web")).arg(package().join("tests/e2e/web/web.rs"));
     succeed("rustc", rustc.output().expect("rustc is there"));
-    // The wrapper of the last release runs in this image too, and is no static program.
-    if let Some(program) = setting("REDLEADER_LAST_BIN") {
+    // The wrapper of an earlier release runs in this image too, and is no static program.
+    for program in [FIRST, LAST].iter().filter_map(|released| setting(released.variable)) {
         copy_libraries(Path::new(&program), &web);
     }
     for name in [WEB, WEB_2] {
@@ -238,29 +233,21 @@ fn images(root: &Path) {
     image(NODE, &node, "/bin/redis-server");
 }
 
-/// Imports the last release, if the history of this checkout has it. An image needs its program alone, and `make test` has
-/// built that (`REDLEADER_LAST_BIN`); without it the image is built as a user builds it, which takes minutes.
-fn last_release(root: &Path) -> bool {
-    if let Some(program) = setting("REDLEADER_LAST_BIN") {
-        let directory = root.join("last");
+/// Imports a release, if the history of this checkout has it. An image needs its program alone, and `make test` has
+/// built that; without it the image is built as a user builds it, which takes minutes.
+fn import(root: &Path, released: Released) {
+    if let Some(program) = setting(released.variable) {
+        let directory = root.join(released.version);
         with_libraries(Path::new(&program), &directory, "redleader");
-        image(LAST, &directory, "/redleader");
-        return true;
+        image(released.image, &directory, "/redleader");
+        return;
     }
-    let Some(source) = last_source() else { return false };
-    let archive = root.join("last.tar");
+    let Some(source) = released.source() else { return };
+    let archive = root.join("released.tar");
     let mut build = Command::new(package().join("tests/e2e/build-image"));
-    build.arg(&archive).arg(LAST).env("SOURCE", source);
+    build.arg(&archive).arg(released.image).env("SOURCE", source);
     succeed("build-image", build.output().expect("the script is there"));
     script("cluster", &["import", &archive.to_string_lossy()]);
-    true
-}
-
-/// The sources of the last release, if the history of this checkout has them.
-pub fn last_source() -> Option<PathBuf> {
-    let output = Command::new(package().join("tests/last-release")).output().expect("the script is there");
-    let is_missing = output.status.code() == Some(77);
-    (!is_missing).then(|| PathBuf::from(succeed("last-release", output).trim()))
 }
 
 /// The target that this machine's compiler makes programs for.

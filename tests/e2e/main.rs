@@ -6,6 +6,7 @@
 //!
 //! * `cluster`: the control plane, its nodes and images, and the way to its API;
 //! * `release`: a release of the chart, and what is done to it;
+//! * `released`: earlier versions;
 //! * `pod`: what a pod says, and what its object says of it;
 //! * `foreign`: a chart that knows nothing of redleader;
 //! * `workload`: what redleader was added to without the chart;
@@ -43,6 +44,7 @@ mod node;
 mod pod;
 mod poller;
 mod release;
+mod released;
 mod repeated;
 mod rhythm;
 mod row;

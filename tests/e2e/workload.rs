@@ -1,13 +1,16 @@
 //! A workload of any kind that redleader was added to: its pods, by a label of its own.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use crate::bench::{line_with, log};
 use crate::caller::{Caller, call};
 use crate::cluster::succeed;
 use crate::pod::{self, name, said};
 use crate::release::{LONG, Release};
 use crate::wait::eventually;
 use crate::witness::Witness;
+
+const WITHOUT_APP: &str = "without-app";
 
 /// Pods of one lock.
 pub struct Workload<'a> {
@@ -62,14 +65,30 @@ impl Workload<'_> {
         pod::next_of(&self.pods(), &[leader])
     }
 
-    /// Takes it through a hand-over, a crash, an eviction, and a rollout that this begins; ends when all are over. A caller of
-    /// its Service is never answered by two.
+    /// Starts a copy of a pod whose app's image is missing.
+    fn start_without_app(&self, like: &str) {
+        let mut spec = self.release.pod(like).expect("it runs")["spec"].clone();
+        spec["containers"][0]["image"] = "localhost/web:none".into();
+        spec["hostname"] = WITHOUT_APP.into();
+        let metadata = json!({"name": WITHOUT_APP, "namespace": self.release.name});
+        let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec});
+        self.release.cluster.apply(&pod.to_string());
+        eventually("it knows the leader", LONG, || {
+            self.release.leader_json(WITHOUT_APP).filter(|said| said["holder"].is_string())
+        });
+        eventually("it misses its app", LONG, || line_with(&log(self.release, WITHOUT_APP), &["app not detected"]));
+    }
+
+    /// Takes it through a hand-over beside a pod without its app, a crash, an eviction, and a rollout that this
+    /// begins; ends when all are over. A caller of its Service is never answered by two.
     pub fn goes_through_all(&self, service: &str, witness: &mut Witness, roll_out: impl FnOnce()) {
         let count = self.pods().len();
         let first = self.settle(count);
         answers(service, &first);
         let caller = Caller::start(service);
+        self.start_without_app(&first);
         let second = self.hand_over(&first);
+        assert_eq!(self.release.evict(WITHOUT_APP), 201);
         answers(service, &second);
         witness.killed(&second, self.release.kill(&second, "redleader"));
         let third = self.settle(count);

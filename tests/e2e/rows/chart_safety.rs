@@ -1,22 +1,23 @@
 //! Upgrades that could make two leaders, in the chart and in charts of one's own, and the change of mode.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 use std::time::Duration;
 
 use crate::caller::{Caller, call};
-use crate::cluster::{Cluster, LAST, package, seconds_since, succeed};
+use crate::cluster::{Cluster, package, seconds_since, succeed};
 use crate::figures::figure;
 use crate::pod::condition;
 use crate::release::{LONG, Release, chart};
-use crate::row::{Row, Stage, not_run};
+use crate::released::{FIRST, tag};
+use crate::row::{Row, Stage};
 use crate::wait::{boot_ms, eventually, let_time_pass};
 use crate::witness::Witness;
 
 pub const ROWS: &[Row] = &[
     Row {
         name: "K9-to-label",
-        shows: "a release of the last version changes from readiness to label with one hand-over, and keeps its mode else",
+        shows: "a release of 0.2.0 changes from readiness to label with one hand-over, and keeps its mode else",
         stage: Stage::Together,
         run: to_label,
     },
@@ -39,16 +40,6 @@ pub const ROWS: &[Row] = &[
         run: charts_of_ones_own,
     },
 ];
-
-/// The sources of the last release, if the history of this checkout has them.
-pub fn last_source() -> Option<PathBuf> {
-    let output = Command::new(package().join("tests/last-release")).output().expect("the script is there");
-    (output.status.code() != Some(77)).then(|| PathBuf::from(succeed("last-release", output).trim()))
-}
-
-fn last() -> PathBuf {
-    last_source().unwrap_or_else(|| not_run("with the history of the last release: git fetch --unshallow"))
-}
 
 /// `helm upgrade --install` of any chart as the release, with its values and these.
 fn put(release: &Release<'_>, chart: &Path, values: &[&str], flags: &[&str]) -> Output {
@@ -91,10 +82,10 @@ fn rolled_out(release: &Release<'_>, kind: &str, workload: &str) {
 const ALONE: [&str; 3] = ["wait.enabled=false", "redis.addresses={a,b,c}", "replicas=1"];
 
 fn what_belongs_to_the_lock(cluster: &Cluster) {
-    let (last, new) = (last().join("charts/redleader"), chart());
+    let (first, new) = (FIRST.chart(), chart());
     let release = Release::new(cluster, "k9-lock", &ALONE);
-    let tag = format!("image.tag={}", LAST.split_once(':').expect("it has a tag").1);
-    taken(&release, &last, &[&tag]);
+    let tag = tag(FIRST.image);
+    taken(&release, &first, &[&tag]);
     refused(
         &release,
         &new,
@@ -133,7 +124,7 @@ fn what_belongs_to_the_lock(cluster: &Cluster) {
 
 /// The chart of the tests with another kind and name of its workload, and with the library beside it.
 fn own_chart(cluster: &Cluster, root: &Path, kind: &str) -> PathBuf {
-    let version = if root == package() { "new" } else { "last" };
+    let version = if root == package() { "new" } else { "first" };
     let chart = cluster.root().join(format!("k9-own-{version}-{kind}"));
     std::fs::create_dir_all(chart.join("templates")).expect("the cluster's directory is ours");
     std::fs::create_dir_all(chart.join("charts")).expect("the cluster's directory is ours");
@@ -157,18 +148,18 @@ fn own_chart(cluster: &Cluster, root: &Path, kind: &str) -> PathBuf {
 }
 
 fn charts_of_ones_own(cluster: &Cluster) {
-    let last = last();
+    let first = FIRST.root();
     for kind in ["Deployment", "StatefulSet"] {
         let mut release = Release::new(cluster, &format!("k9-own-{}", kind.to_lowercase()), &[]);
         release.values.clear();
-        let (old, new) = (own_chart(cluster, &last, kind), own_chart(cluster, package(), kind));
+        let (old, new) = (own_chart(cluster, &first, kind), own_chart(cluster, package(), kind));
         taken(&release, &old, &[]);
         let running = format!("if {kind} mine is another workload, name this one in workload.kind and workload.name");
         let changes = ["redleader.lock=another", "redleader.ttl=11s", "redleader.redis.addresses={a.example}"];
         for change in changes {
             refused(&release, &new, &[change], &[&running]);
-            // The control: the last release takes it.
-            succeed("the last release", put(&release, &old, &[change], &["--dry-run=server"]));
+            // The control: 0.2.0 takes it.
+            succeed("0.2.0", put(&release, &old, &[change], &["--dry-run=server"]));
         }
         // Another workload of the same release is one of its own.
         let other = "redleader.workload.name=other";
@@ -218,15 +209,12 @@ fn nodes_are_ready_when_they_vote(cluster: &Cluster) {
     release.uninstall();
 }
 
-/// From the last release, which has no labels, by an upgrade that a caller watches.
+/// From 0.2.0, which has no labels, by an upgrade that a caller watches.
 fn to_label(cluster: &Cluster) {
-    if !cluster.has_last_release() {
-        not_run("with the history of the last release: git fetch --unshallow");
-    }
-    let last = last().join("charts/redleader");
+    let first = FIRST.chart();
     let release = Release::new(cluster, "k9-to-label", &["app.port=8080"]);
     let witness = Witness::start(cluster, &release.name, "redleader");
-    taken(&release, &last, &[&format!("image.tag={}", LAST.split_once(':').expect("it has a tag").1)]);
+    taken(&release, &first, &[&tag(FIRST.image)]);
     release.settle(3);
     // Nothing said of the mode: it stays.
     let manifest = succeed("a dry run", put(&release, &chart(), &[], &["--dry-run=server"]));

@@ -8,8 +8,8 @@ use crate::cluster::{Cluster, package, succeed};
 use crate::figures::figure;
 use crate::pod::name;
 use crate::release::{chart, render};
+use crate::released::FIRST;
 use crate::row::{Row, Stage};
-use crate::rows::chart_safety::last_source;
 use crate::rows::rendering::served;
 
 pub const ROWS: &[Row] = &[
@@ -137,10 +137,10 @@ fn variables_given_twice(cluster: &Cluster) {
         };
         assert_eq!(value("REDLEADER_LOG_LEVEL"), "debug");
         assert_eq!(value("POD_NAME"), if wrap { "the app's" } else { "mine" });
-        // The control: what the last release made of the same values.
-        if let Some(last) = last_source() {
-            let why = objects(cluster, &last.join("charts/redleader"), "r", &values, &["--server-side"]);
-            let why = why.expect_err("the last release gives names twice");
+        // The control: what 0.2.0 made of the same values.
+        if let Some(first) = FIRST.source() {
+            let why = objects(cluster, &first.join("charts/redleader"), "r", &values, &["--server-side"]);
+            let why = why.expect_err("0.2.0 gives names twice");
             assert!(why.contains("duplicate"), "{why}");
         }
     }

@@ -51,16 +51,16 @@ pub const ROWS: &[Row] = &[
 /// A mode as a user chooses it.
 #[derive(Clone, Copy)]
 pub struct Mode {
-    name: &'static str,
-    values: &'static [&'static str],
+    pub name: &'static str,
+    pub values: &'static [&'static str],
     /// The container that redleader runs in, and where it is there.
-    container: &'static str,
-    binary: &'static str,
+    pub container: &'static str,
+    pub binary: &'static str,
     /// Whether all replicas are Ready, so that Helm's own wait ends.
     helm_waits: bool,
 }
 
-const READINESS: Mode = Mode {
+pub const READINESS: Mode = Mode {
     name: "readiness",
     values: &["mode=readiness", "app.port=8080"],
     container: "redleader",
@@ -68,9 +68,9 @@ const READINESS: Mode = Mode {
     helm_waits: false,
 };
 
-const LABEL: Mode = Mode { name: "label", values: &["mode=label", "app.port=8080"], helm_waits: true, ..READINESS };
-const GATE: Mode = Mode { name: "gate", values: &["mode=gate", "app.port=8080"], ..READINESS };
-const WRAP: Mode = Mode {
+pub const LABEL: Mode = Mode { name: "label", values: &["mode=label", "app.port=8080"], helm_waits: true, ..READINESS };
+pub const GATE: Mode = Mode { name: "gate", values: &["mode=gate", "app.port=8080"], ..READINESS };
+pub const WRAP: Mode = Mode {
     name: "wrap",
     values: &["mode=label", "wrap.enabled=true", "app.port=8080", "app.command={/web}"],
     container: "app",
@@ -124,6 +124,8 @@ fn all_events(cluster: &Cluster, mode: &Mode) {
 fn most(mode: &Mode, event: &str) -> Duration {
     Duration::from_secs(match event {
         "kill -9 of redleader" => 15,
+        // If it is not back within 3 s, its replica hands over, with a delay of up to 3 s.
+        "kill -9 of the app" => 14,
         "rollout of a new image" if mode.name != LABEL.name => 60,
         _ => 8,
     })
@@ -329,10 +331,14 @@ impl<'a> Doomed<'a> {
 
 /// Every mode has its leader on one node of the cluster, and that node loses its power.
 fn node_lost(cluster: &Cluster) {
-    let mut all: Vec<Doomed<'_>> =
-        [READINESS, LABEL, GATE, WRAP].into_iter().map(|mode| Doomed::new(cluster, mode)).collect();
-    thread::scope(|scope| {
-        all.iter().for_each(|doomed| drop(scope.spawn(|| doomed.move_leader())));
+    let prepare = |mode| {
+        let doomed = Doomed::new(cluster, mode);
+        doomed.move_leader();
+        doomed
+    };
+    let mut all = thread::scope(|scope| {
+        let all = [READINESS, LABEL, GATE, WRAP].map(|mode| scope.spawn(move || prepare(mode)));
+        all.map(|doomed| doomed.join().expect("a release is installed"))
     });
     let_time_pass("those that made way stand for election again", Duration::from_secs(10));
     let lost: Vec<Vec<String>> = all.iter().map(|doomed| doomed.pods_on(LOST)).collect();

@@ -1,22 +1,24 @@
-//! A running release of the last version is upgraded to this one, and back.
+//! A running release of an earlier version is upgraded to this one, and back.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
 use crate::caller::{Caller, Seen, call};
-use crate::cluster::{Cluster, IMAGE, LAST, last_source, succeed};
+use crate::cluster::{Cluster, IMAGE, succeed};
 use crate::figures::figure;
 use crate::gitops::sync;
 use crate::release::{LONG, Release, chart};
-use crate::row::{Row, Stage, not_run};
+use crate::released::{FIRST, LAST, Released, tag};
+use crate::row::{Row, Stage};
+use crate::support::{Scale, scale};
 use crate::wait::{eventually, let_time_pass};
 use crate::witness::Witness;
 
 pub const ROWS: &[Row] = &[
     Row {
         name: "K10-upgrade",
-        shows: "a release of the last version, in each mode and with its values, goes to this one and back: never two leaders",
+        shows: "a release of an earlier version, in each mode and with its values, goes to this one and back: never two leaders",
         stage: Stage::Together,
         run: every_mode,
     },
@@ -28,7 +30,7 @@ pub const ROWS: &[Row] = &[
     },
 ];
 
-/// A way to run replicas, as a user of the last version chose it.
+/// A way to run replicas, as a user of an earlier version chose it.
 struct Way {
     name: &'static str,
     values: &'static [&'static str],
@@ -37,47 +39,44 @@ struct Way {
 }
 
 const WAYS: [Way; 4] = [
-    // Its default.
-    Way { name: "readiness", values: &["app.port=8080"], container: "redleader" },
+    Way { name: "readiness", values: &["app.port=8080", "mode=readiness"], container: "redleader" },
     Way { name: "label", values: &["app.port=8080", "mode=label"], container: "redleader" },
     Way { name: "gate", values: &["app.port=8080", "mode=gate"], container: "redleader" },
     Way { name: "wrap", values: &["app.port=8080", "wrap.enabled=true", "app.command={/web}"], container: "app" },
 ];
 
-/// The chart of the last version.
-fn last_chart(cluster: &Cluster) -> PathBuf {
-    let source = last_source().filter(|_| cluster.has_last_release());
-    source
-        .unwrap_or_else(|| not_run("with the history of the last release: git fetch --unshallow"))
-        .join("charts/redleader")
-}
-
+/// Every way from the last version. From the first one its default, and at SCALE=soak every way.
 fn every_mode(cluster: &Cluster) {
-    let last = last_chart(cluster);
-    let versions = [LAST, IMAGE].map(|image| version(cluster, image));
-    assert_ne!(versions[0], versions[1], "two releases have two versions");
+    let of_first = if scale() == Scale::Soak { &WAYS[..] } else { &WAYS[..1] };
+    let all = [(LAST, LAST.chart(), &WAYS[..]), (FIRST, FIRST.chart(), of_first)];
     thread::scope(|scope| {
-        let ways = WAYS.iter().map(|way| (way, scope.spawn(|| there_and_back(cluster, way, &last))));
-        for (way, run) in ways.collect::<Vec<_>>() {
-            run.join().unwrap_or_else(|_| panic!("{}: see above", way.name));
+        for (from, chart, ways) in &all {
+            scope.spawn(|| assert!(version(cluster, from.image).contains(from.version), "{}", from.image));
+            for way in *ways {
+                scope.spawn(|| there_and_back(cluster, way, *from, chart));
+            }
         }
     });
-    figure("K10 versions", &format!("{} to {} and back", versions[0], versions[1]));
 }
 
-fn there_and_back(cluster: &Cluster, way: &Way, last: &Path) {
-    let name = format!("k10-{}", way.name);
-    let mut release = Release::new(cluster, &name, &[way.values, &[tag(LAST).as_str()]].concat());
+fn there_and_back(cluster: &Cluster, way: &Way, from: Released, old: &Path) {
+    let name = format!("k10-{}-{}", way.name, from.version.replace('.', "-"));
+    let mut release = Release::new(cluster, &name, &[way.values, &[tag(from.image).as_str()]].concat());
+    if from.version == FIRST.version {
+        // Its default, which a release keeps.
+        release.values.retain(|value| value != "mode=readiness");
+    }
     let witness = Witness::start(cluster, &name, way.container);
-    succeed("helm install", release.put("install", last, &[]));
+    succeed("helm install", release.put("install", old, &[]));
     release.settle(3);
-    for (to, chart, image) in [("to this version", chart(), IMAGE), ("back", last.to_owned(), LAST)] {
+    succeed("its values", release.put("upgrade", &chart(), &["--reuse-values", "--dry-run=server"]));
+    for (to, chart, image) in [("to this version", chart(), IMAGE), ("back", old.to_owned(), from.image)] {
         release.values.push(tag(image));
         let seen = watched(&release, || {
             succeed("helm upgrade", release.put("upgrade", &chart, &[]));
             rolled_out(&release, image);
         });
-        tell(&format!("K10 {} {to}", way.name), &seen);
+        tell(&format!("K10 {} of {} {to}", way.name, from.version), &seen);
         nodes_rolled_out(&release);
     }
     release.uninstall();
@@ -86,12 +85,12 @@ fn there_and_back(cluster: &Cluster, way: &Way, last: &Path) {
 
 /// As Argo CD does it, which renders without the cluster.
 fn without_the_cluster(cluster: &Cluster) {
-    let last = last_chart(cluster);
-    let values = ["app.port=8080", "nodes.existingSecret=nodes", &tag(LAST)];
+    let first = FIRST.chart();
+    let values = ["app.port=8080", "nodes.existingSecret=nodes", &tag(FIRST.image)];
     let mut release = Release::new(cluster, "k10-gitops", &values);
     cluster.kubectl(&["create", "secret", "generic", "nodes", "-n", &release.name, "--from-literal=password=secret"]);
     let witness = Witness::start(cluster, &release.name, "redleader");
-    sync(&release, &last);
+    sync(&release, &first);
     release.settle(3);
     release.values.extend([tag(IMAGE), "mode=label".into()]);
     let seen = watched(&release, || {
@@ -168,8 +167,4 @@ fn version(cluster: &Cluster, image: &str) -> String {
     });
     cluster.kubectl(&["delete", "pod", &pod, "--wait=false"]);
     said
-}
-
-fn tag(image: &str) -> String {
-    format!("image.tag={}", image.split_once(':').expect("it has a tag").1)
 }

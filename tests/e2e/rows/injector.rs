@@ -96,6 +96,7 @@ fn limits(cluster: &Cluster) {
     thread::scope(|scope| {
         scope.spawn(|| guarded(cluster));
         scope.spawn(|| values(cluster, &bench.release.name));
+        scope.spawn(|| seven(&bench.release));
         sidecars(&bench.release);
     });
     without_sidecar(&bench.release);
@@ -176,6 +177,9 @@ fn sidecars(release: &Release<'_>) {
         ),
         ("x", json!({"redleader.dev/REDLEADER_TTL": "7s"}), "REDLEADER_TTL", "7s"),
         ("x", json!({"redleader.dev/REDLEADER_APP_GRACE": "2m"}), "REDLEADER_APP_GRACE", "2m"),
+        ("x", json!({}), "REDLEADER_APP_DETECT", "on"),
+        ("x", json!({"redleader.dev/mode": "readiness"}), "REDLEADER_APP_DETECT", "8080"),
+        ("x", json!({"redleader.dev/REDLEADER_APP_DETECT": "off"}), "REDLEADER_APP_DETECT", "off"),
         ("x", json!({}), "REDLEADER_HANDOVER_DELAY", "1500ms"),
         ("x", json!({"redleader.dev/mode": "readiness"}), "REDLEADER_HANDOVER_DELAY", "3s"),
     ] {
@@ -208,9 +212,8 @@ fn sidecars(release: &Release<'_>) {
     assert!(admitted(release.cluster, "default", &unready).is_ok(), "mode readiness needs no right");
 }
 
-/// A workload that runs, while its settings break and the injector goes away.
-fn without_sidecar(release: &Release<'_>) {
-    let cluster = release.cluster;
+/// Starts a workload whose lock has a name like a number.
+fn seven(release: &Release<'_>) {
     let deployment = json!({
         "apiVersion": "apps/v1", "kind": "Deployment",
         "metadata": {"name": "seven", "namespace": release.name, "labels": {"app": "seven"}},
@@ -219,7 +222,12 @@ fn without_sidecar(release: &Release<'_>) {
             "template": {"metadata": {"labels": {"app": "seven", "redleader.dev/inject": "007"}}, "spec": template()["spec"]},
         },
     });
-    cluster.apply(&deployment.to_string());
+    release.cluster.apply(&deployment.to_string());
+}
+
+/// That workload runs, while its settings break and the injector goes away.
+fn without_sidecar(release: &Release<'_>) {
+    let cluster = release.cluster;
     let seven = Workload { release, selector: "app%3Dseven" };
     let first = seven.settle(2);
     let token = release.leader_json(&first).expect("it leads")["token"].clone();

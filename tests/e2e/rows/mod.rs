@@ -1,6 +1,7 @@
 //! What is shown.
 
 mod api;
+mod broken_apps;
 mod chart_safety;
 mod chart_values;
 mod component;
@@ -39,16 +40,19 @@ pub fn all() -> Vec<Row> {
         outages::ROWS,
         events::ROWS,
         from_last_release::ROWS,
+        broken_apps::ROWS,
         api::ROWS,
         chart_safety::ROWS,
-        chart_values::ROWS,
         component::ROWS,
-        cut::ROWS,
+        kinds::ROWS,
         dns::ROWS,
+        standard_alerts::ROWS,
+        start_order::ROWS,
+        chart_values::ROWS,
+        cut::ROWS,
         image::ROWS,
         injector::ROWS,
         install::ROWS,
-        kinds::ROWS,
         monitoring_charts::ROWS,
         network::ROWS,
         nodes::ROWS,
@@ -59,8 +63,6 @@ pub fn all() -> Vec<Row> {
         published_secrets::ROWS,
         remains::ROWS,
         rendering::ROWS,
-        standard_alerts::ROWS,
-        start_order::ROWS,
         zones::ROWS,
     ]
     .into_iter()

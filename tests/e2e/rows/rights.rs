@@ -147,8 +147,10 @@ fn watched() -> Duration {
 }
 
 fn requests(cluster: &Cluster) {
-    let (release, leader) = Release::up(cluster, "k5", &PUBLISHED, 3);
-    let (quiet, _) = Release::up(cluster, "k5-quiet", &["mode=readiness", "app.port=8080"], 3);
+    let ((release, leader), (quiet, _)) = std::thread::scope(|scope| {
+        let quiet = scope.spawn(|| Release::up(cluster, "k5-quiet", &["mode=readiness", "app.port=8080"], 3));
+        (Release::up(cluster, "k5", &PUBLISHED, 3), quiet.join().expect("it is installed"))
+    });
     release.until_right(&leader);
     let_time_pass("what else publishers tell", Duration::from_secs(5));
     let before = asked(&audit::log(cluster), "k5", "k5").len();

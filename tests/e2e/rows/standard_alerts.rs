@@ -8,8 +8,7 @@ mod kube_state;
 mod replay;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
@@ -17,10 +16,11 @@ use serde_json::{Value, json};
 
 use self::documented::Examples;
 use self::replay::{Alert, names};
-use crate::cluster::{Cluster, LAST, cache, package, seconds_since, succeed};
+use crate::cluster::{Cluster, cache, seconds_since, succeed};
 use crate::figures::figure;
 use crate::pod::condition_of;
 use crate::release::{LONG, Release};
+use crate::released::{FIRST, tag};
 use crate::row::{Row, Stage, not_run};
 use crate::support::{Scale, scale};
 use crate::wait::{boot_ms, eventually, stays_true};
@@ -51,31 +51,31 @@ const FIRED: [&str; 3] = ["KubeDeploymentReplicasMismatch", "KubeDeploymentRollo
 
 fn defaults(cluster: &Cluster) {
     with_judges();
-    let old = last_chart().filter(|_| cluster.has_last_release());
-    let (today, last) = thread::scope(|scope| {
-        let last = scope.spawn(|| old.as_deref().map(|chart| stuck(cluster, chart)));
-        (complete(cluster), last.join().expect("the last release gets stuck"))
+    let old = FIRST.source().map(|source| source.join("charts/redleader"));
+    let (today, first) = thread::scope(|scope| {
+        let first = scope.spawn(|| old.as_deref().map(|chart| stuck(cluster, chart)));
+        (complete(cluster), first.join().expect("0.2.0 gets stuck"))
     });
     let namespaces: Vec<&str> =
-        [Some(&today), last.as_ref()].into_iter().flatten().map(|of| of.name.as_str()).collect();
+        [Some(&today), first.as_ref()].into_iter().flatten().map(|of| of.name.as_str()).collect();
     let state = kube_state::state(cluster, &namespaces);
     let rules = replay::rules();
     let fired = replay::firing(cluster, &rules, &state, &today.name);
     assert!(fired.is_empty(), "an hour later these fire: {fired:#?}");
     assert_eq!(in_argo_cd(&today), "Healthy");
     let mut text = format!("none fires of {}", rules.file_name().expect("a file").to_string_lossy());
-    if let Some(last) = &last {
-        let fired = replay::firing(cluster, &rules, &state, &last.name);
+    if let Some(first) = &first {
+        let fired = replay::firing(cluster, &rules, &state, &first.name);
         let fired = names(&fired);
-        assert!(FIRED.iter().all(|name| fired.contains(name)), "of the last release these fire: {fired:?}");
-        assert_eq!(in_argo_cd(last), "Degraded");
+        assert!(FIRED.iter().all(|name| fired.contains(name)), "of 0.2.0 these fire: {fired:?}");
+        assert_eq!(in_argo_cd(first), "Degraded");
         text = format!("{text}; of 0.2.0 {fired:?}");
-        last.uninstall();
+        first.uninstall();
     }
     figure("F1 standard alerts, an hour later", &text);
     today.uninstall();
-    if last.is_none() {
-        not_run("with the last release beside it: git fetch --unshallow");
+    if first.is_none() {
+        not_run("with 0.2.0 beside it: git fetch --unshallow");
     }
 }
 
@@ -100,10 +100,10 @@ fn complete(cluster: &Cluster) -> Release<'_> {
     release
 }
 
-/// The defaults of the last release, until the Deployment has given up.
+/// The defaults of 0.2.0, until the Deployment has given up.
 fn stuck<'a>(cluster: &'a Cluster, old: &Path) -> Release<'a> {
-    let tag = format!("image.tag={}", LAST.split_once(':').expect("it has a tag").1);
-    let release = Release::new(cluster, "f1-last", &[&VALUES[..], &[&tag]].concat());
+    let tag = tag(FIRST.image);
+    let release = Release::new(cluster, "f1-first", &[&VALUES[..], &[&tag]].concat());
     let mut install = cluster.command("helm");
     install.args(["install", &release.name, "-n", &release.name]).arg(old);
     install.args(release.values.iter().flat_map(|value| ["--set", value]));
@@ -159,15 +159,6 @@ fn is_complete(release: &Release<'_>) -> bool {
         let counts = ["replicas", "updatedReplicas", "readyReplicas", "availableReplicas"];
         counts.iter().all(|count| status[count] == deployment["spec"]["replicas"])
             && condition_of(&deployment, "Progressing").is_some_and(|of| of["reason"] == "NewReplicaSetAvailable")
-    })
-}
-
-/// The chart of the last release, if the history of this checkout has it.
-fn last_chart() -> Option<PathBuf> {
-    let output = Command::new(package().join("tests/last-release")).output().expect("the script is there");
-    (output.status.code() != Some(77)).then(|| {
-        let source = succeed("last-release", output);
-        Path::new(source.trim()).join("charts/redleader")
     })
 }
 

@@ -4,6 +4,7 @@
 //! replica does not lead, it closes these connections, so that a client connects again and reaches the leader.
 //!
 //! It serves port 8080, and ends at SIGTERM, as the first process of a container has to by its own doing.
+//! With the argument `slow` it opens the port after 25 s, with `crashing` never, and with `stubborn` it ignores SIGTERM.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -30,8 +31,20 @@ static LEADS: AtomicBool = AtomicBool::new(false);
 static LEADER_ONLY: Mutex<Vec<Weak<TcpStream>>> = Mutex::new(Vec::new());
 
 fn main() {
-    // SAFETY: the handler does nothing but end the process.
-    unsafe { signal(SIGTERM, end) };
+    let kind = std::env::args().nth(1).unwrap_or_default();
+    if kind != "stubborn" {
+        // SAFETY: the handler does nothing but end the process.
+        unsafe { signal(SIGTERM, end) };
+    }
+    match kind.as_str() {
+        "slow" => std::thread::sleep(Duration::from_secs(25)),
+        "crashing" => {
+            // Long enough for the kubelet to see it run.
+            std::thread::sleep(Duration::from_secs(2));
+            std::process::exit(1);
+        }
+        _ => {}
+    }
     let name = std::env::var("HOSTNAME").unwrap_or_default();
     let listener = TcpListener::bind(("0.0.0.0", 8080)).expect("the port is ours");
     std::thread::spawn(follow);

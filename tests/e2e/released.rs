@@ -1,0 +1,49 @@
+//! Earlier releases: their sources and charts, from the history of this checkout.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use crate::cluster::{package, succeed};
+use crate::row::not_run;
+
+/// A version that users run.
+#[derive(Clone, Copy)]
+pub struct Released {
+    /// Its number.
+    pub version: &'static str,
+    /// Its image, as it is called in the cluster.
+    pub image: &'static str,
+    /// The variable that names its program, if that is built.
+    pub variable: &'static str,
+}
+
+/// The first release with a chart. Its default mode is `readiness`, and it compares little at an upgrade.
+pub const FIRST: Released =
+    Released { version: "0.2.0", image: "localhost/redleader:first", variable: "REDLEADER_FIRST_BIN" };
+/// The last release.
+pub const LAST: Released =
+    Released { version: "0.3.0", image: "localhost/redleader:last", variable: "REDLEADER_LAST_BIN" };
+
+impl Released {
+    /// Its sources, if the history of this checkout has them. The cluster has its image then.
+    pub fn source(self) -> Option<PathBuf> {
+        let output = Command::new(package().join("tests/last-release")).arg(self.version).output();
+        let output = output.expect("the script is there");
+        (output.status.code() != Some(77)).then(|| PathBuf::from(succeed("last-release", output).trim()))
+    }
+
+    /// Its sources, without which the row is not run.
+    pub fn root(self) -> PathBuf {
+        self.source().unwrap_or_else(|| not_run("with the history of earlier releases: git fetch --unshallow"))
+    }
+
+    /// Its chart, without which the row is not run.
+    pub fn chart(self) -> PathBuf {
+        self.root().join("charts/redleader")
+    }
+}
+
+/// The chart's value for this image of redleader.
+pub fn tag(image: &str) -> String {
+    format!("image.tag={}", image.split_once(':').expect("it has a tag").1)
+}
