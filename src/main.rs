@@ -53,7 +53,10 @@ fn dispatch(command: Command) -> u8 {
         Command::Completions(args) => {
             call(CompletionsConfig::from_args(&args), |config| completions::completions(&config))
         }
-        Command::Guard(args) => fail(guardian::guard(&args), ExitCode::Failed),
+        Command::Guard(args) => match guardian::guard(&args) {
+            Ok(()) => ExitCode::Success.code(),
+            Err(error) => fail(error, ExitCode::Failed),
+        },
         Command::Tied(args) => {
             let error = die_with_parent::exec(&args);
             fail(&error, die_with_parent::exit_code(&error))

@@ -4,37 +4,38 @@
 //! scrape therefore cannot delay an extend, and `/livez` can see an election that hangs. The first part to end ends the
 //! process.
 
+mod listeners;
+
 use std::ffi::OsString;
-use std::future::pending;
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::process::Signal as Number;
+use rustix::process::Signal;
 use thiserror::Error;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tracing::{error, info, warn};
 
+use self::listeners::Listeners;
 use crate::driver::ElectionError;
 use crate::driver::requests::Requests;
 use crate::driver::thread::{Election, ElectionConfig};
 use crate::driver::watch::End;
 use crate::metrics::Metrics;
 use crate::program::app_ready::{self, AppReady};
-use crate::program::cli::Environment;
-use crate::program::config::{Config, Listen, Work};
+use crate::program::cli::{Environment, OWN_CONTROL_VARIABLE};
+use crate::program::config::{Config, Work};
 use crate::program::exec::{
-    CommandError, Inherited, Plan, Program, StopPlan, Suspension, Wrapper, end_on_panic, is_job, kill_group_at_once,
-    unblock_signals,
+    CommandError, Containment, Inherited, Plan, Program, StopPlan, StopSignals, Suspension, Unkillable, WorkState,
+    Wrapper, end_on_panic, is_job, kill_group_at_once, unblock_signals,
 };
 use crate::program::exit::ExitCode;
-use crate::program::http::{self, BindError, ControlAddress, Endpoints, Listener, Reporter};
+use crate::program::http::{self, BindError, Endpoints, Reporter};
 use crate::program::kubernetes::{self, ConnectError, Publishing};
 use crate::program::leadership_file::{self, LeadershipFile};
-use crate::program::log::{self, LogSettings};
+use crate::program::log;
 use crate::program::pod_end::PodEnd;
 use crate::random;
 use redleader_core::kind::Kind;
@@ -50,6 +51,9 @@ const HANG_LIMIT: Duration = Duration::from_secs(2);
 
 /// How long unfinished answers may take when HTTP ends.
 const HTTP_SHUTDOWN_LIMIT: Duration = Duration::from_secs(1);
+
+/// The exit code of a process that HUP has ended, as a shell reports it.
+const HUNG_UP: u8 = 129;
 
 /// Why `run` failed.
 #[derive(Debug, Error)]
@@ -73,6 +77,12 @@ pub enum RunError {
     /// CMD or a hook cannot run.
     #[error(transparent)]
     Command(#[from] CommandError),
+    /// CMD could not be stopped.
+    #[error(transparent)]
+    Unkillable(#[from] Unkillable),
+    /// The wrapper cannot go on.
+    #[error("cannot guard the work: {0}")]
+    Wrapper(io::Error),
     /// A part of the process ended unexpectedly, or did not end when it was asked to.
     #[error("{0}")]
     Part(&'static str),
@@ -95,21 +105,23 @@ impl RunError {
 
     fn exit_code(&self) -> ExitCode {
         match self {
-            Self::Bind(_) | Self::Kubernetes(_) => ExitCode::Refused,
+            Self::Bind(_) | Self::Kubernetes(_) | Self::Unkillable(_) => ExitCode::Refused,
             Self::Election(why) if matches!(**why, ElectionError::Refused(_)) => ExitCode::Refused,
             Self::Command(why) => why.exit_code(),
-            Self::Election(_) | Self::System(..) | Self::Metrics(_) | Self::Part(_) => ExitCode::Failed,
+            Self::Election(_) | Self::System(..) | Self::Metrics(_) | Self::Wrapper(_) | Self::Part(_) => {
+                ExitCode::Failed
+            }
         }
     }
 }
 
-/// Runs a replica until SIGTERM or SIGINT, or until its work has ended and is not restarted. Returns the exit code.
+/// Runs a replica until a signal stops it, or until its work has ended and is not restarted. Returns the exit code.
 ///
 /// # Errors
 /// When an address cannot be bound, no quorum can ever vote with this configuration, or a part of the process fails.
 pub fn run(config: Config) -> Result<u8, RunError> {
     let Config { lock, nodes, identity, kubernetes, app_ready, .. } = &config;
-    let Config { rank, leadership_file, listen, control, timing, work, log, warnings, .. } = &config;
+    let Config { rank, leadership_file, timing, work, warnings, .. } = &config;
     let inherited = Inherited::read();
     unblock_signals().map_err(|why| RunError::System("signals", why))?;
     end_on_panic(kill_group_at_once);
@@ -121,7 +133,7 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     if let Err(why) = http::raise_open_files(OTHER_FILES) {
         warn!(reason = %why, "cannot raise the limit of open files: many HTTP clients could leave none for the election");
     }
-    let listeners = Listeners::bind(*listen, control.as_ref())?;
+    let listeners = Listeners::bind(&config)?;
     let replica = Replica { lock: lock.clone(), identity: identity.clone() };
     let names: Vec<String> = nodes.iter().map(|node| node.url.name()).collect();
     let metrics = Metrics::new(&replica, &names)?;
@@ -148,23 +160,19 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     let endpoints =
         Endpoints { watch, metrics: metrics.clone(), reporter, ttl: timing.ttl(), requests: requests.clone(), routing };
     // Before the election: if a signal ended the process at once, a key could be left on the nodes.
-    let signals = Signals::listen(&inherited).map_err(|why| RunError::System("signals", why))?;
+    let stop_signal = programs.is_any().then_some(work.stop_signal);
+    let signals = StopSignals::listen(&inherited, stop_signal).map_err(|why| RunError::System("signals", why))?;
     let rest = shutdown_without_work(&config);
     let stop_plan = programs.is_any().then(|| StopPlan::new(timing, work.hook_timeout, rest));
     let ends_within = stop_plan.as_ref().map_or(rest, StopPlan::max_shutdown);
     let nodes = names.join(",");
     info!(%lock, %identity, %nodes, stops_within = %Short(ends_within), "started");
-    let plan = stop_plan.map(|stop_plan| {
-        let environment = environment(&replica, listeners.url.clone());
-        programs.plan(work, stop_plan, environment, *log, inherited)
-    });
+    let plan = stop_plan.map(|stop_plan| programs.plan(&config, stop_plan, &listeners, inherited)).transpose()?;
     let limit = shutdown_limit(timing, plan.as_ref());
-    let work = plan.map(|plan| {
-        info!(%lock, ladder = %plan.stop_plan, "work is guarded");
-        Wrapper::new(plan, endpoints.watch.clone(), requests.clone())
-    });
+    let state = Rc::new(WorkState::default());
+    let work = plan.map(|plan| Wrapper::new(plan, endpoints.watch.clone(), requests.clone(), Rc::clone(&state)));
     let work = work.transpose().map_err(|why| RunError::System("the wrapper", why))?;
-    if is_job() && !inherited.ignores(Number::TSTP) {
+    if is_job() && !inherited.ignores(Signal::TSTP.as_raw()) {
         let suspension = Suspension::listen(endpoints.watch.clone(), requests.clone());
         let suspension = suspension.map_err(|why| RunError::System("Ctrl-Z", why))?;
         tokio::spawn(suspend(suspension, timing.node_timeout() * 2, ends_within));
@@ -172,7 +180,7 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     let reporting = Reporting::start(publishing, app_ready.clone(), leadership_file.clone(), &endpoints);
     drop(inside);
     election.start(None);
-    let parts = Parts { work, reporting, listeners, endpoints, requests };
+    let parts = Parts { work, state, reporting, listeners, endpoints, requests };
     let ended = runtime.block_on(supervise(parts, signals, limit));
     // After a fault, the child must not outlive this process.
     kill_group_at_once();
@@ -204,11 +212,14 @@ async fn suspend(suspension: Suspension, release: Duration, limit: Duration) {
 }
 
 /// The environment of the programs, without the token, which is new in each leadership.
-fn environment(replica: &Replica, url: Option<String>) -> Environment {
+fn environment(config: &Config, listeners: &Listeners) -> Environment {
     let mut environment = Environment::without_ours();
-    environment.set("REDLEADER_LOCK", replica.lock.as_str());
-    environment.set("REDLEADER_IDENTITY", replica.identity.as_str());
-    if let Some(url) = url {
+    environment.set("REDLEADER_LOCK", config.lock.as_str());
+    environment.set("REDLEADER_IDENTITY", config.identity.as_str());
+    // Not REDLEADER_CONTROL: a `redleader run` inside the program would try to listen there.
+    let control = listeners.control_address.as_ref().map_or_else(|| "off".to_owned(), ToString::to_string);
+    environment.set(OWN_CONTROL_VARIABLE, control);
+    if let Some(url) = &listeners.url {
         environment.set("REDLEADER_URL", url);
     }
     environment
@@ -238,15 +249,21 @@ impl Programs {
         self.child.is_some() || self.on_elected.is_some() || self.on_stepped_down.is_some()
     }
 
+    /// Makes the plan, and logs how the work will be stopped.
     fn plan(
         self,
-        work: &Work,
+        config: &Config,
         stop_plan: StopPlan,
-        environment: Environment,
-        log: LogSettings,
+        listeners: &Listeners,
         inherited: Inherited,
-    ) -> Plan {
-        Plan {
+    ) -> Result<Plan, Unkillable> {
+        let Config { lock, identity, work, log, .. } = config;
+        let containment = Containment::find(self.child.as_ref())?;
+        info!(%lock, ladder = %stop_plan, killed_by = %containment, "work is guarded");
+        if let Some(reason) = containment.warning {
+            warn!(%lock, reason, "work may resist a stop");
+        }
+        Ok(Plan {
             child: self.child,
             on_elected: self.on_elected,
             on_stepped_down: self.on_stepped_down,
@@ -255,55 +272,22 @@ impl Programs {
             on_lost: work.on_lost,
             once: work.once,
             stop_signal: work.stop_signal,
-            environment,
+            stop_target: work.stop_target,
+            containment,
+            directory: work.directory.clone(),
+            identity: identity.clone(),
+            environment: environment(config, listeners),
             log_level: log.level,
             is_log_json: log.is_json(),
             inherited,
-        }
-    }
-}
-
-/// The signals that ask the process to stop; `None`: the signal was ignored when the process started, and stays
-/// ignored.
-struct Signals {
-    terminate: Option<Signal>,
-    interrupt: Option<Signal>,
-}
-
-impl Signals {
-    /// From here on these signals are handled here. Must be called inside a tokio runtime.
-    fn listen(inherited: &Inherited) -> io::Result<Self> {
-        let listen = |number: Number| {
-            let is_handled = !inherited.ignores(number);
-            is_handled.then(|| signal(SignalKind::from_raw(number.as_raw()))).transpose()
-        };
-        let signals = Self { terminate: listen(Number::TERM)?, interrupt: listen(Number::INT)? };
-        if signals.terminate.is_none() {
-            let reason = "it was already ignored when this process started, as after `trap '' TERM`";
-            warn!(reason, "SIGTERM is ignored: only `resign` and SIGKILL end a leadership");
-        }
-        Ok(signals)
-    }
-
-    /// Waits until the process is asked to stop, and returns the signal's name.
-    async fn received(&mut self) -> &'static str {
-        tokio::select! {
-            () = arrival(self.terminate.as_mut()) => "SIGTERM",
-            () = arrival(self.interrupt.as_mut()) => "SIGINT",
-        }
-    }
-}
-
-async fn arrival(signal: Option<&mut Signal>) {
-    match signal {
-        Some(signal) => drop(signal.recv().await),
-        None => pending().await,
+        })
     }
 }
 
 /// The parts that run until the process ends.
 struct Parts {
     work: Option<Wrapper>,
+    state: Rc<WorkState>,
     reporting: Reporting,
     listeners: Listeners,
     endpoints: Endpoints,
@@ -311,8 +295,8 @@ struct Parts {
 }
 
 /// Supervises all parts, and ends them in order: the work, the election, and at last the parts that report on it.
-async fn supervise(parts: Parts, mut signals: Signals, limit: Duration) -> Result<u8, RunError> {
-    let Parts { work, reporting, listeners, endpoints, requests } = parts;
+async fn supervise(parts: Parts, mut signals: StopSignals, limit: Duration) -> Result<u8, RunError> {
+    let Parts { work, state, reporting, listeners, endpoints, requests } = parts;
     let (stop, stopped) = watch::channel(false);
     let mut serving = listeners.serve(&endpoints, &stopped);
     let mut code = work.is_none().then_some(ExitCode::Success.code());
@@ -329,7 +313,7 @@ async fn supervise(parts: Parts, mut signals: Signals, limit: Duration) -> Resul
             code = Some(ended?);
             "the work has ended"
         }
-        signal = signals.received() => signal,
+        signal = signals.received(&state) => signal,
     };
     info!(reason, "stopping");
     if let Some(pod_end) = pod_end {
@@ -338,7 +322,7 @@ async fn supervise(parts: Parts, mut signals: Signals, limit: Duration) -> Resul
     let election = async {
         // An error means that the election has ended, which is returned below.
         let _ = requests.send(Request::Shutdown).await;
-        watch.ended().await
+        Ok(watch.ended().await)
     };
     let work = async {
         match code {
@@ -346,14 +330,24 @@ async fn supervise(parts: Parts, mut signals: Signals, limit: Duration) -> Resul
             None => work.await,
         }
     };
-    let ended = tokio::time::timeout(limit, async { tokio::join!(election, work) }).await;
+    let mut both = std::pin::pin!(async { tokio::try_join!(election, work) });
+    let ended = loop {
+        match tokio::time::timeout(limit, &mut both).await {
+            // An exit would let the lock expire beside work that still runs.
+            Err(_) if state.survives.get() => {}
+            Err(late) => break Err(late),
+            Ok(ended) => break Ok(ended?),
+        }
+    };
     // The lock is released by now, so that this delays only the exit.
     reporting.finish().await;
     // The endpoints end last, so that clients can see the end of the leadership.
     let _ = stop.send(true);
     while serving.join_next().await.is_some() {}
     match ended {
-        Ok((Ok(()), code)) => code,
+        // HUP may have meant "reload", so a supervisor that restarts only after a failure has to see one.
+        Ok((Ok(()), 0)) if reason == "SIGHUP" => Ok(HUNG_UP),
+        Ok((Ok(()), code)) => Ok(code),
         Ok((ended, _)) => Err(unexpected_end(ended)),
         Err(_) => Err(RunError::Part("the election or its work did not stop in time")),
     }
@@ -361,7 +355,7 @@ async fn supervise(parts: Parts, mut signals: Signals, limit: Duration) -> Resul
 
 async fn finish(work: Option<Wrapper>) -> Result<u8, RunError> {
     match work {
-        Some(work) => work.run().await.map_err(|why| RunError::System("the wrapper", why)),
+        Some(work) => work.run().await.map_err(RunError::Wrapper),
         None => Ok(ExitCode::Success.code()),
     }
 }
@@ -403,48 +397,5 @@ impl Reporting {
         if let Some(file) = self.file {
             file.finish().await;
         }
-    }
-}
-
-/// The listening sockets.
-struct Listeners {
-    public: Option<Listener>,
-    control: Option<Listener>,
-    /// The URL of `--listen` for processes on this machine.
-    url: Option<String>,
-}
-
-impl Listeners {
-    fn bind(listen: Listen, control: Option<&ControlAddress>) -> Result<Self, BindError> {
-        let public = match listen {
-            Listen::Off => None,
-            Listen::At(address) => Some(http::bind_tcp(address)?),
-            Listen::Everywhere(port) => Some(http::bind_everywhere(port)?),
-        };
-        let address = public.as_ref().and_then(Listener::local_addr).map(|mut address| {
-            // One socket for both families answers on either loopback address.
-            let is_ipv4 = address.is_ipv4() || matches!(listen, Listen::Everywhere(_));
-            if address.ip().is_unspecified() {
-                address.set_ip(if is_ipv4 { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
-            }
-            address
-        });
-        let control = control.map(http::bind_control).transpose()?;
-        Ok(Self { public, control, url: address.map(|address| format!("http://{address}")) })
-    }
-
-    fn serve(self, endpoints: &Endpoints, stopped: &watch::Receiver<bool>) -> tokio::task::JoinSet<io::Result<()>> {
-        let mut serving = tokio::task::JoinSet::new();
-        let until = |mut stopped: watch::Receiver<bool>| async move {
-            // The sender is dropped only when the process ends.
-            let _ = stopped.wait_for(|stopped| *stopped).await;
-        };
-        if let Some(listener) = self.public {
-            serving.spawn(http::serve(listener, http::public(endpoints.clone()), until(stopped.clone())));
-        }
-        if let Some(listener) = self.control {
-            serving.spawn(http::serve(listener, http::control(endpoints.clone()), until(stopped.clone())));
-        }
-        serving
     }
 }

@@ -16,8 +16,8 @@ pub use self::command::{
 };
 pub use self::environment::Environment;
 pub use self::flags::{
-    ApiArgs, AppArgs, EndpointArgs, IdentityArgs, KubernetesArgs, LockArgs, LogArgs, OutputArgs, PodArgs, PriorityArgs,
-    RedisArgs, TimingArgs, WorkArgs,
+    ApiArgs, AppArgs, EndpointArgs, IdentityArgs, KubernetesArgs, LockArgs, LogArgs, OWN_CONTROL_VARIABLE, OutputArgs,
+    PodArgs, PriorityArgs, RedisArgs, TimingArgs, WorkArgs,
 };
 pub use self::parse::parse;
 #[cfg(test)]

@@ -21,6 +21,7 @@ pub use self::commands::{
     Completion, CompletionsConfig, DemoConfig, DoctorConfig, DrainConfig, InstallConfig, LabelLeaderConfig,
     ResignConfig, StatusConfig, WaitConfig,
 };
+pub(crate) use self::endpoints::default_control;
 pub use self::error::ValueError;
 pub use self::fault::{Checked, ConfigError, Fault};
 pub use self::kubernetes::Pod;

@@ -43,8 +43,8 @@ exit_codes! {
     Refused 64 "invalid usage or configuration";
     /// A part of this process failed.
     Failed 70 "internal failure";
-    /// Leadership was lost, with `--on-lost exit` or `--keep-for`.
-    LeadershipLost 75 "leadership was lost, with --on-lost exit or --keep-for";
+    /// Leadership was lost, with `--on-lost exit` or `--keep-for`; or there was no quorum, with `--wait-at-most`.
+    LeadershipLost 75 "leadership was lost, with --on-lost exit or --keep-for; no quorum, with --wait-at-most";
     /// CMD or a hook is not executable.
     NotExecutable 126 "CMD is not executable";
     /// CMD or a hook was not found.

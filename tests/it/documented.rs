@@ -34,7 +34,7 @@ const BUILDS: &str = "it builds the image and installs the chart, as tests/e2e d
                       starts each container again";
 
 /// Every code block in the pages: page, heading, language.
-const EXAMPLES: [(&str, &str, &str, Fate); 41] = [
+const EXAMPLES: [(&str, &str, &str, Fate); 42] = [
     ("README.md", "Quick start", "sh", Not("it runs the demo and these tests")),
     ("README.md", "On Kubernetes", "sh", Not(BUILDS)),
     (
@@ -46,6 +46,12 @@ const EXAMPLES: [(&str, &str, &str, Fate); 41] = [
     ("ARCHITECTURE.md", "The parts", "", Not("a picture")),
     (PROGRAM, "Try it", "sh", Run("wrapper_page::the_page_works_when_it_is_pasted")),
     (PROGRAM, "With systemd", "ini", Run("documented::the_unit_of_the_page_outlasts_a_failing_job_as_root")),
+    (
+        PROGRAM,
+        "A hardened unit",
+        "systemd",
+        Run("wrapper_places::mended_the_hardened_unit_of_the_page_runs_its_job_as_root"),
+    ),
     (PROGRAM, "A job that runs once", "sh", Run("documented::the_job_of_the_page_runs_on_one_of_three_machines")),
     (
         PROGRAM,

@@ -126,3 +126,25 @@ fn ctrl_z_releases_the_lock_and_returns_to_the_prompt() {
     });
     figure("Ctrl-Z", "handed over, stopped, continued and ended, with and without a job");
 }
+
+#[test]
+fn mended_a_program_that_asks_for_a_password_gets_the_terminal() {
+    let (nodes, shell) = (Servers::start(1), Shell::start());
+    let child = "--on-exit restart -- sh -c 'stty -echo; echo asks $((1 + 1)); read word; stty echo; echo got $word; read more'";
+    shell.run(&format!("{} &", command_line(&nodes, "password", child)));
+    shell.terminal.wait_shown("program started", 1, SOON);
+    let wrapper = Background::child_of(shell.process.pid());
+    shell.terminal.wait_shown("the child waits for the terminal: stepping down", 1, SOON);
+    // With a terminal this is a new size, and no stop.
+    signal(wrapper.0, Signal::WINCH);
+    for (turn, key, shown) in [(1, CTRL_Z, "Stopped"), (2, CTRL_C, "program=\"child\" code=130")] {
+        shell.run("fg");
+        shell.terminal.wait_shown("asks 2", turn, SOON);
+        shell.run("secret");
+        shell.terminal.wait_shown("got secret", turn, SOON);
+        shell.terminal.type_in(key);
+        shell.terminal.wait_shown(shown, 1, SOON);
+        eventually("the lock is released", SOON, || (nodes.values("password") == [None]).then_some(()));
+    }
+    eventually("the wrapper exits", SOON, || (!exists(wrapper.0)).then_some(()));
+}

@@ -2,12 +2,14 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
 use crate::support::{
-    Data, Replica, ReplicaOptions, Rng, Servers, TempDir, eventually, figure, let_time_pass, scale, stays_true,
+    Data, Mode, Proxy, Replica, ReplicaOptions, Rng, Servers, TempDir, binary, eventually, figure, let_time_pass, run,
+    scale, stays_true,
 };
 
 const SOON: Duration = Duration::from_secs(30);
@@ -127,4 +129,43 @@ fn without_a_quorum_nobody_ends_as_if_the_job_ran_elsewhere() {
     wait_noted(&file, 1);
     replica.term();
     assert_eq!(replica.wait_exit(SOON), 0);
+}
+
+#[test]
+fn mended_a_job_gives_up_on_nodes_that_stay_away() {
+    let mut nodes = Servers::start(1);
+    nodes[0].kill();
+    let options = ReplicaOptions::new("gone", "a", &nodes.urls()).args(["--ttl", "200ms", "--wait-at-most", "0s"]);
+    let replica = options.child(["true"]).start();
+    assert_eq!(replica.wait_exit(SOON), 75);
+    assert!(replica.logged("program not run: no quorum")[0].text("reason").starts_with("0 of 1 nodes can vote"));
+}
+
+#[test]
+fn mended_a_job_does_not_take_its_own_old_lock_for_that_of_another() {
+    let nodes = Servers::start(1);
+    let proxy = Proxy::start(&nodes[0].address());
+    // It steps down long before its key expires.
+    let flags = ["--ttl", "4s", "--renew-every", "400ms", "--node-timeout", "300ms", "--max-failed-extends", "2"];
+    let options = ReplicaOptions::new("own", "a", &[proxy.url()]).args(flags).args(["--wait-at-most", "0s"]);
+    let replica = options.child(["sleep", "600"]).start();
+    replica.wait_for_message("program started", 1, SOON);
+    proxy.set(Mode::Blackhole);
+    replica.wait_for_message("lock not released", 1, SOON);
+    proxy.set(Mode::Pass);
+    replica.wait_for_message("program started", 2, SOON);
+}
+
+#[test]
+fn mended_a_job_that_runs_elsewhere_gives_cron_nothing_to_mail() {
+    let nodes = Servers::start(3);
+    let keeper = start("quiet", "a", &nodes.urls(), &["--keep-for", "10m"], "true");
+    keeper.wait_elected(1, SOON);
+    let mut command = Command::new(binary());
+    // Under the keeper's name, as the next run on the same machine may be.
+    command.args(["run", "--lock", "quiet", "--identity", "a", "--listen", "off", "--ttl", "2s"]);
+    command.args(["--node-timeout", "400ms", "--wait-at-most", "0s", "--", "echo", "ran"]);
+    command.env("REDLEADER_REDIS", nodes.urls().join(","));
+    let output = run("loser", command, SOON);
+    assert_eq!((output.code, output.stdout.as_str(), output.stderr.as_str()), (0, "", ""));
 }

@@ -1,1 +1,31 @@
 //! Programs that are hard to stop, and places that allow little.
+
+mod kills;
+mod programs;
+mod stops;
+
+use std::time::Duration;
+
+use crate::support::{Replica, ReplicaOptions, eventually};
+
+const SOON: Duration = Duration::from_secs(20);
+
+/// The grace is long enough for a busy machine.
+fn options(lock: &str, who: &str, nodes: &[String]) -> ReplicaOptions {
+    ReplicaOptions::new(lock, who, nodes).args(["--ttl", "2s", "--grace", "600ms", "--node-timeout", "300ms"])
+}
+
+/// Starts a replica, and waits until it sees that another one leads.
+#[track_caller]
+fn standby(options: ReplicaOptions) -> Replica {
+    let replica = options.start();
+    replica.wait_for_message("holder changed", 1, SOON);
+    replica
+}
+
+/// Waits until the program or a hook has printed this line.
+#[track_caller]
+fn wait_printed(replica: &Replica, text: &str) {
+    let is_printed = || replica.process().stdout().iter().any(|line| line.text == text).then_some(());
+    eventually(&format!("the program prints {text:?}"), SOON, is_printed);
+}

@@ -144,7 +144,7 @@ const APP: [(&str, &str); 6] = [
 
 const PRIORITY: [(&str, &str); 3] = [("--priority", "high"), ("--prefer-zone", ""), ("--zone", "")];
 
-const WORK: [(&str, &str); 10] = [
+const WORK: [(&str, &str); 11] = [
     ("--on-exit", "exit"),
     ("--on-lost", "stop"),
     ("--wait-at-most", ""),
@@ -152,6 +152,7 @@ const WORK: [(&str, &str); 10] = [
     ("--keep-for", ""),
     ("--keep-after", "success"),
     ("--stop-signal", "TERM"),
+    ("--stop-target", "all"),
     ("--on-elected", ""),
     ("--on-stepped-down", ""),
     ("--hook-timeout", "grace/2"),

@@ -178,8 +178,13 @@ pub fn children(parent: u32) -> Vec<(u32, String)> {
 /// The guardian of a replica's child.
 #[track_caller]
 pub fn guardian(replica: &Replica) -> u32 {
-    let is_guardian = |(pid, name): (u32, String)| (name == "redleader-guard").then_some(pid);
-    eventually("a guardian runs", Duration::from_secs(10), || children(replica.pid()).into_iter().find_map(is_guardian))
+    eventually("a guardian runs", Duration::from_secs(10), || guardian_below(replica.pid()))
+}
+
+/// The guardian among the descendants of a process, if one runs.
+pub fn guardian_below(parent: u32) -> Option<u32> {
+    let find = |(pid, name): (u32, String)| if name == "redleader-guard" { Some(pid) } else { guardian_below(pid) };
+    children(parent).into_iter().find_map(find)
 }
 
 fn to_pid(pid: u32) -> Pid {

@@ -188,7 +188,7 @@ fn invalid_values_are_refused_with_the_name_of_the_flag() {
 }
 
 #[test]
-fn c109_a_child_and_its_guardian_find_four_variables_of_ours_and_no_secret() {
+fn c109_a_child_and_its_guardian_find_five_variables_of_ours_and_no_secret() {
     const SECRET: &str = "S3cr3tT0ken";
     let node = Server::start(Flavour::Redis70, ServerOptions::new().password(SECRET));
     let directory = TempDir::new();
@@ -212,6 +212,7 @@ fn c109_a_child_and_its_guardian_find_four_variables_of_ours_and_no_secret() {
     let expected = [
         "REDLEADER_IDENTITY=a".to_owned(),
         "REDLEADER_LOCK=w4-env".to_owned(),
+        format!("REDLEADER_OWN_CONTROL={}", replica.control()),
         format!("REDLEADER_TOKEN={token}"),
         format!("REDLEADER_URL=http://{}", replica.address()),
     ];
@@ -282,7 +283,7 @@ fn on_exit_release_lets_another_replica_lead() {
     let nodes = Servers::start(1);
     let args = ["--on-exit", "release"];
     let a = sh(options(&nodes, "w4-release").args(args), "exit 7").start();
-    let first = a.wait_for_message("stepped down", 1, SOON);
+    let first = a.wait_for_message("stepping down", 1, SOON);
     assert_eq!(first.text("reason"), "child-exited");
     let second = a.wait_elected(2, SOON).number("boot_ms").unwrap();
     let ended = first.number("boot_ms").unwrap();

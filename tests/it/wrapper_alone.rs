@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::{Replica, ReplicaOptions, Servers, boot_ms, eventually, figure, percentile, scale};
-use crate::witness::children;
+use crate::witness::{children, guardian};
 
 const SOON: Duration = Duration::from_secs(20);
 
@@ -96,8 +96,9 @@ fn w5_a_standby_costs_no_process_but_itself() {
         assert_eq!(standby.wait_exit(SOON), 0);
     }
     let below = children(leader.pid());
-    assert_eq!(below.len(), 1, "one guardian: {below:?}");
-    figures.push(format!("leading wrapper {} KiB, its guardian {} KiB", rss_kib(leader.pid()), rss_kib(below[0].0)));
+    assert_eq!(below.len(), 1, "one sentinel: {below:?}");
+    let [wrapper, sentinel, guardian] = [leader.pid(), below[0].0, guardian(&leader)].map(rss_kib);
+    figures.push(format!("leading wrapper {wrapper} KiB, its sentinel {sentinel} KiB, its guardian {guardian} KiB"));
     let child = child_start_ms(&leader);
     figures.push(format!("child started {child} ms after the election"));
     figure("W5", &figures.join("; "));

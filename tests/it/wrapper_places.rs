@@ -257,6 +257,36 @@ fn the_unit_of_the_page_makes_a_singleton_of_two_machines_with_systemd_as_root()
     job.check("W7 systemd", 3, "systemd");
 }
 
+#[test]
+#[ignore = "needs root: make test"]
+fn mended_the_hardened_unit_of_the_page_runs_its_job_as_root() {
+    let hardening = block("systemd");
+    // The unit allows no unix sockets, so its node runs on the machine itself.
+    let here = "Environment=REDLEADER_REDIS=redis://127.0.0.1:6379 REDLEADER_TTL=2s REDLEADER_NODE_TIMEOUT=400ms\n\
+                ExecStart=\nExecStart=/usr/local/bin/redleader run -- sh -c 'setsid sleep 600 & echo works; wait'\n";
+    let (job, unit) = (Job::new(), block("ini"));
+    let log = job.path().join("log");
+    let unit = format!("{unit}{hardening}{here}StandardOutput=append:{}\n", log.display());
+    let machine = Machine::boot("h1", &unit, &job);
+    let logged = || std::fs::read_to_string(&log).unwrap_or_default();
+    eventually("the unit starts", SOON, || log.exists().then_some(()));
+    let mut node = machine.command("redis-server");
+    node.args(["--bind", "127.0.0.1", "--save", "", "--requirepass", PASSWORD, "--dir"]).arg(job.path());
+    let _node = Process::start("node", node);
+    eventually("the job works", SOON, || {
+        assert_eq!(machine.property("NRestarts"), "0", "{} {}", machine.property("ExecMainStatus"), logged());
+        logged().contains("works\n").then_some(())
+    });
+    let mut analyze = machine.command("systemd-analyze");
+    analyze.args(["security", "--offline=true", "--threshold=15", "/etc/systemd/system/my-job.service"]);
+    let verdict = run("systemd-analyze", analyze, SOON);
+    assert_eq!(verdict.code, 0, "{verdict:?}");
+    figure("a hardened unit", verdict.stdout.trim().lines().last().unwrap());
+    machine.systemctl(&["stop", "my-job"]);
+    assert_eq!(machine.property("Result"), "success");
+    assert!(["running without a socket", "work stopped"].iter().all(|event| logged().contains(event)), "{}", logged());
+}
+
 /// The page's image, built by buildah in its own store.
 struct Image {
     store: TempDir,

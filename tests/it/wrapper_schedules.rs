@@ -148,8 +148,7 @@ impl Fleet {
             Fault::KillGuardian | Fault::StopGuardian => {
                 let sent = if fault == Fault::KillGuardian { Signal::KILL } else { Signal::STOP };
                 // It may have exited meanwhile.
-                let children = crate::witness::children(at.replica.pid());
-                if let Some((pid, _)) = children.into_iter().find(|(_, name)| name == "redleader-guard") {
+                if let Some(pid) = crate::witness::guardian_below(at.replica.pid()) {
                     signal(pid, sent);
                     // If the wrapper fails too before it has noticed this, nothing is guaranteed: docs/any-program.md,
                     // "What remains".

@@ -294,6 +294,12 @@ pub struct DemoArgs {
 /// Arguments of the hidden command [`GUARD`].
 #[derive(Args)]
 pub struct GuardArgs {
+    /// Be the sentinel, which starts the guardian.
+    #[arg(long)]
+    pub sentinel: bool,
+    /// The directory of the program's control group, for the sentinel.
+    #[arg(long)]
+    pub cgroup: Option<std::path::PathBuf>,
     /// The program and its arguments.
     #[arg(required = true, last = true)]
     pub program: Vec<OsString>,
@@ -305,6 +311,9 @@ pub struct DieWithParentArgs {
     /// The process state that the program inherits, as JSON.
     #[arg(long)]
     pub inherited: Option<String>,
+    /// The directory of a new control group for the program.
+    #[arg(long)]
+    pub cgroup: Option<std::path::PathBuf>,
     /// The process id of the parent.
     pub parent: u32,
     /// The program and its arguments.

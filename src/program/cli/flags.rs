@@ -1,6 +1,7 @@
 //! The flags, in groups that several commands share.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 
 use clap::Args;
 
@@ -8,6 +9,8 @@ use clap::Args;
 pub(super) const POD_VARIABLES: [&str; 3] = ["POD_NAME", "POD_NAMESPACE", "POD_UID"];
 /// The password for URLs without one: the only variable without a flag.
 pub(super) const PASSWORD_VARIABLE: &str = "REDLEADER_REDIS_PASSWORD";
+/// The control address of the replica that has started this process or an ancestor of it.
+pub const OWN_CONTROL_VARIABLE: &str = "REDLEADER_OWN_CONTROL";
 
 /// The lock.
 #[derive(Args)]
@@ -240,6 +243,9 @@ pub struct EndpointArgs {
     /// (default: @redleader-PORT, the port of --listen).
     #[arg(long, value_name = "ADDRESS", env = "REDLEADER_CONTROL", hide_env_values = true)]
     pub control: Option<String>,
+    /// Whether neither a flag nor a variable has set --listen.
+    #[arg(skip)]
+    pub is_listen_default: bool,
 }
 
 /// What to run while leading.
@@ -250,7 +256,8 @@ pub struct WorkArgs {
     #[arg(last = true, value_name = "CMD", num_args = 0..)]
     pub command: Vec<OsString>,
     /// When CMD exits: exit (release the lock, and exit with CMD's code), restart (keep the lock, and restart CMD after
-    /// 1s, 2s, 4s and so on up to 1m), release (release the lock, and campaign again after such a pause).
+    /// 1s, 2s, 4s and so on up to 1m; as release if CMD keeps failing), release (release the lock, and campaign again
+    /// after such a pause).
     #[arg(long, value_name = "POLICY", default_value = "exit", env = "REDLEADER_ON_EXIT", hide_env_values = true)]
     pub on_exit: String,
     /// When leadership is lost: stop (stop CMD, and campaign again), signal=SIG (the same, with SIG instead of
@@ -258,6 +265,8 @@ pub struct WorkArgs {
     #[arg(long, value_name = "POLICY", default_value = "stop", env = "REDLEADER_ON_LOST", hide_env_values = true)]
     pub on_lost: String,
     /// How long to wait for the lock while others hold it; then exit without running CMD (0s: do not wait).
+    ///
+    /// Without a terminal, --log-level or --log-format, only warnings and errors are logged.
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_WAIT_AT_MOST", hide_env_values = true, allow_hyphen_values = true)]
     pub wait_at_most: Option<String>,
@@ -274,6 +283,9 @@ pub struct WorkArgs {
     /// The signal that stops CMD and its process group; KILL follows before the deadline.
     #[arg(long, value_name = "SIGNAL", default_value = "TERM", env = "REDLEADER_STOP_SIGNAL", hide_env_values = true)]
     pub stop_signal: String,
+    /// Who gets the stop signal: all (CMD and all that it has started), program (CMD, and the others when it has ended).
+    #[arg(long, value_name = "WHO", default_value = "all", env = "REDLEADER_STOP_TARGET", hide_env_values = true)]
+    pub stop_target: String,
     /// A command that runs when this replica is elected, before CMD starts; if it fails, the replica steps down.
     ///
     /// The command is split into words as a shell would, but runs without a shell.
@@ -289,6 +301,9 @@ pub struct WorkArgs {
     /// The PATH that commands are searched in.
     #[arg(skip)]
     pub search_path: Option<OsString>,
+    /// The name of the working directory.
+    #[arg(skip)]
+    pub directory: Option<PathBuf>,
 }
 
 /// What to log.

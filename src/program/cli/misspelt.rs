@@ -6,13 +6,13 @@ use std::ffi::OsStr;
 use clap::CommandFactory as _;
 
 use super::command::Cli;
-use super::flags::PASSWORD_VARIABLE;
+use super::flags::{OWN_CONTROL_VARIABLE, PASSWORD_VARIABLE};
 
 /// What every setting begins with.
 pub(super) const PREFIX: &str = "REDLEADER_";
 
 /// Variables that redleader sets for its child processes, which may run `redleader` themselves.
-const SET_FOR_PROGRAMS: [&str; 2] = ["REDLEADER_TOKEN", "REDLEADER_URL"];
+const SET_FOR_PROGRAMS: [&str; 3] = ["REDLEADER_TOKEN", "REDLEADER_URL", OWN_CONTROL_VARIABLE];
 
 /// The variables that `run` reads, and with it all other commands.
 pub(super) fn settings() -> Vec<String> {

@@ -1,12 +1,14 @@
 //! Reads the arguments, and the variables that clap does not read.
 
 use std::ffi::OsString;
+use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
 
 use super::command::{Cli, Command};
-use super::flags::{PASSWORD_VARIABLE, POD_VARIABLES, PodArgs};
+use super::flags::{EndpointArgs, OWN_CONTROL_VARIABLE, PASSWORD_VARIABLE, POD_VARIABLES, PodArgs};
 use super::misspelt;
 use super::refusal::{self, Stop};
 
@@ -49,9 +51,19 @@ fn read_other_variables(command: &mut Command, matches: &ArgMatches) {
         Command::Run(args) => {
             read_pod_variables(&mut args.pod);
             args.work.search_path = std::env::var_os("PATH");
+            args.work.directory = working_directory();
+            args.endpoints.is_listen_default = is_default(matches, "listen");
+            // cron mails whatever a job writes, from every machine.
+            let is_log_default = is_default(matches, "log_level") && is_default(matches, "log_format");
+            if args.work.wait_at_most.is_some() && is_log_default && !io::stderr().is_terminal() {
+                args.log.log_level = "warn".to_owned();
+            }
             &mut args.redis
         }
-        Command::Status(args) => &mut args.redis,
+        Command::Status(args) => {
+            read_own_control(&mut args.endpoints, matches);
+            &mut args.redis
+        }
         Command::Doctor(args) => {
             read_pod_variables(&mut args.pod);
             &mut args.redis
@@ -62,11 +74,31 @@ fn read_other_variables(command: &mut Command, matches: &ArgMatches) {
             args.plain = is_set("NO_COLOR").is_some() || is_set("TERM").is_some_and(|terminal| terminal == "dumb");
             &mut args.redis
         }
-        Command::LabelLeader(_) | Command::Resign(_) | Command::Drain(_) => return,
+        Command::Resign(args) => return read_own_control(&mut args.endpoints, matches),
+        Command::Drain(args) => return read_own_control(&mut args.endpoints, matches),
+        Command::LabelLeader(_) => return,
         Command::Install(_) | Command::Completions(_) | Command::Guard(_) | Command::Tied(_) => return,
     };
     redis.password = std::env::var_os(PASSWORD_VARIABLE);
     redis.redis_is_on_argv = matches.value_source("redis") == Some(ValueSource::CommandLine);
+}
+
+fn is_default(matches: &ArgMatches, flag: &str) -> bool {
+    matches.value_source(flag) == Some(ValueSource::DefaultValue)
+}
+
+/// Inside a wrapped program, the local replica is its wrapper, unless the command names another.
+fn read_own_control(endpoints: &mut EndpointArgs, matches: &ArgMatches) {
+    if endpoints.control.is_none() && is_default(matches, "listen") {
+        endpoints.control = std::env::var_os(OWN_CONTROL_VARIABLE).and_then(|address| address.into_string().ok());
+    }
+}
+
+/// The working directory by the name in PWD, which may lead through a link such as `current`, or else by its own.
+fn working_directory() -> Option<PathBuf> {
+    let real = std::env::current_dir().ok()?;
+    let is_same = |named: &PathBuf| named.is_absolute() && named.canonicalize().is_ok_and(|path| path == real);
+    Some(std::env::var_os("PWD").map(PathBuf::from).filter(is_same).unwrap_or(real))
 }
 
 /// Fills in what no flag sets. An empty variable counts as unset: a manifest without a value leaves one behind.

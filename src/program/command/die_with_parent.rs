@@ -15,8 +15,9 @@ use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::program::cli::DieWithParentArgs;
-use crate::program::exec::Inherited;
+use crate::program::exec::{Cgroup, Inherited};
 use crate::program::exit::ExitCode;
+use crate::program::log;
 
 /// Executes the program, which the kernel kills when the parent's thread ends. Returns only if that fails.
 #[must_use]
@@ -32,6 +33,15 @@ pub fn exec(args: &DieWithParentArgs) -> io::Error {
     let Some((program, rest)) = args.program.split_first() else {
         return io::Error::other("no program was given");
     };
+    if let Some(path) = &args.cgroup
+        && let Err(why) = Cgroup(path.clone()).enter()
+    {
+        log::print(format_args!(
+            "warning: cannot enter {}, so only signals can end the program: {why}",
+            path.display()
+        ));
+        log::finish();
+    }
     let error = match &args.inherited {
         None => Command::new(program).args(rest).exec(),
         Some(inherited) => match exec_inheriting(inherited, &args.program) {

@@ -18,7 +18,12 @@ pub(super) fn control(args: &EndpointArgs, number: Option<u32>, faults: &mut Fau
         Ok(Listen::Off) | Err(_) => None,
     };
     let port = port.filter(|port| *port != 0).map(u32::from);
-    port.or(number).map(|number| ControlAddress::Abstract(format!("redleader-{number}")))
+    port.or(number).map(default_control)
+}
+
+/// The control address for this port or process id.
+pub(crate) fn default_control(number: u32) -> ControlAddress {
+    ControlAddress::Abstract(format!("redleader-{number}"))
 }
 
 /// The control address of the local replica, for a command that cannot work without it.

@@ -41,6 +41,10 @@ pub struct Config {
     pub listen: Listen,
     /// Where to accept resign and drain; `None`: nowhere.
     pub control: Option<ControlAddress>,
+    /// Whether `--listen` was left to its default.
+    pub is_listen_default: bool,
+    /// Whether `--control` was left to its default.
+    pub is_control_default: bool,
     /// The durations and limits of the election.
     pub timing: Timing,
     /// What to run while leading.
@@ -87,6 +91,8 @@ impl Config {
                 leadership_file,
                 listen,
                 control,
+                is_listen_default: args.endpoints.is_listen_default,
+                is_control_default: args.endpoints.control.is_none(),
                 timing,
                 work,
                 log,

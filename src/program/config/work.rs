@@ -1,6 +1,7 @@
 //! What to run while leading.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -9,7 +10,7 @@ use crate::program::cli::WorkArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::fault::{Fault, Faults};
 use crate::program::config::value::plain;
-use crate::program::exec::{OnExit, OnLost, Once};
+use crate::program::exec::{OnExit, OnLost, Once, StopTarget};
 
 /// What to run while leading. The programs have not been searched for yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +31,10 @@ pub struct Work {
     pub once: Once,
     /// The signal that stops CMD.
     pub stop_signal: Signal,
+    /// Which processes get it.
+    pub stop_target: StopTarget,
+    /// The name of the working directory.
+    pub directory: Option<PathBuf>,
     /// The PATH that programs are searched in.
     pub search_path: Option<OsString>,
 }
@@ -66,6 +71,7 @@ impl Work {
         let on_lost = faults.check("--on-lost", on_lost(&args.on_lost));
         let once = once(args, on_exit, faults);
         let stop_signal = faults.check("--stop-signal", signal(&args.stop_signal));
+        let stop_target = faults.check("--stop-target", stop_target(&args.stop_target));
         let on_elected = faults.check("--on-elected", words(args.on_elected.as_deref()));
         let on_stepped_down = faults.check("--on-stepped-down", words(args.on_stepped_down.as_deref()));
         Some(Self {
@@ -77,6 +83,8 @@ impl Work {
             on_lost: on_lost?,
             once: once?,
             stop_signal: stop_signal?,
+            stop_target: stop_target?,
+            directory: args.directory.clone(),
             search_path: args.search_path.clone(),
         })
     }
@@ -146,6 +154,14 @@ fn on_exit(text: &str) -> Result<OnExit, ValueError> {
         "restart" => Ok(OnExit::Restart),
         "release" => Ok(OnExit::Release),
         _ => Err(ValueError::OneOf("exit, restart, release")),
+    }
+}
+
+fn stop_target(text: &str) -> Result<StopTarget, ValueError> {
+    match plain(text)? {
+        "all" => Ok(StopTarget::All),
+        "program" => Ok(StopTarget::Program),
+        _ => Err(ValueError::OneOf("all, program")),
     }
 }
 

@@ -2,26 +2,51 @@
 
 use std::fs;
 use std::io;
+use std::time::Duration;
 
 use rustix::io::Errno;
 use rustix::process::{
-    Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, WaitOptions, WaitStatus, getpgid, getpgrp, getpid, getsid,
-    kill_process, kill_process_group, pidfd_open, pidfd_send_signal, wait, waitid,
+    Pid, Signal, WaitId, WaitIdOptions, WaitOptions, WaitStatus, getpgid, getpgrp, getpid, getsid, kill_process,
+    kill_process_group, test_kill_process, wait, waitid,
 };
+
+use super::cgroup::Cgroup;
+use crate::clock::Moment;
+
+/// How often processes are killed again until they are gone, which also finds those that were forked in between.
+const KILL_EVERY: Duration = Duration::from_millis(5);
+/// The same after [`USUALLY_DEAD_AFTER`], for a process that hangs in the kernel or may not be signalled.
+const KILL_LATER_EVERY: Duration = Duration::from_millis(200);
+const USUALLY_DEAD_AFTER: Duration = Duration::from_secs(1);
 
 /// A process, as /proc shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Process {
-    pub(super) pid: Pid,
+struct Process {
+    pid: Pid,
     parent: i32,
     group: i32,
-    pub(super) is_zombie: bool,
+    is_zombie: bool,
 }
 
 /// All descendants of this process. One that is forked while /proc is read may be missing.
-pub(super) fn of_self() -> Vec<Process> {
+fn of_self() -> Vec<Process> {
     // From the kernel's own lists of children, if it has them; else from all processes of the machine.
     listed_below(getpid()).unwrap_or_else(|| below(getpid().as_raw_nonzero().get(), &table()))
+}
+
+/// Whether [`of_self`] can miss a child for good: /proc hides processes, and the kernel has no lists of children.
+pub(super) fn may_be_hidden() -> bool {
+    read_entry(Pid::INIT).is_none() && listed_children(getpid()).is_none()
+}
+
+/// The ids of all descendants, for the log.
+pub(super) fn ids() -> String {
+    of_self().iter().map(|entry| entry.pid.as_raw_nonzero().to_string()).collect::<Vec<_>>().join(",")
+}
+
+/// Whether the kernel refuses signals to a descendant.
+pub(super) fn is_any_out_of_reach() -> bool {
+    of_self().iter().any(|entry| test_kill_process(entry.pid) == Err(Errno::PERM))
 }
 
 /// Children of this process that have ended and are not reaped yet.
@@ -53,9 +78,38 @@ pub(super) fn signal_all(group: Option<Pid>, is_unreaped: bool, signal: Signal) 
     if !is_unreaped && all.iter().any(|entry| Some(entry.group) == number) {
         signal_group(group, signal);
     }
-    for entry in all.iter().filter(|entry| !entry.is_zombie && Some(entry.group) != number) {
-        signal_one(entry, signal);
+    // Zombies too: /proc shows a process as one when its first thread has ended, while others may still run.
+    for entry in all.iter().filter(|entry| Some(entry.group) != number) {
+        // By its id and not by a pidfd: older filters of system calls kill a process that uses one.
+        let _ = kill_process(entry.pid, signal);
     }
+}
+
+/// Kills as [`signal_all`] does, and then the control group, for which the kernel may have to wait for a lock.
+pub(super) fn kill_all(cgroup: Option<&Cgroup>, group: Option<Pid>, is_unreaped: bool) {
+    signal_all(group, is_unreaped, Signal::KILL);
+    if let Some(cgroup) = cgroup {
+        cgroup.kill();
+    }
+}
+
+/// Kills and reaps every descendant, whose exit codes no longer matter. Returns whether none is left, and the control
+/// group is removed. That is the kernel's answer, so a refused signal or a hidden process cannot make it wrong.
+pub(super) fn sweep(cgroup: Option<&Cgroup>) -> bool {
+    while reap().is_some() {}
+    if has_children() {
+        kill_all(cgroup, None, false);
+        return false;
+    }
+    if let Some(cgroup) = cgroup {
+        cgroup.remove();
+    }
+    true
+}
+
+/// When to kill again what was first killed at `since`.
+pub(super) fn next_kill(since: Moment, now: Moment) -> Moment {
+    now + if now < since + USUALLY_DEAD_AFTER { KILL_EVERY } else { KILL_LATER_EVERY }
 }
 
 fn signal_group(group: Option<Pid>, signal: Signal) {
@@ -65,27 +119,10 @@ fn signal_group(group: Option<Pid>, signal: Signal) {
     }
 }
 
-/// Signals one process through a descriptor, if it still has the same parent: its id may belong to another process by
-/// now.
-fn signal_one(entry: &Process, signal: Signal) {
-    match pidfd_open(entry.pid, PidfdFlags::empty()) {
-        Ok(process) => {
-            if read_entry(entry.pid).is_some_and(|now| now.parent == entry.parent) {
-                let _ = pidfd_send_signal(process, signal);
-            }
-        }
-        // Kernels before 5.3, and sandboxes that forbid the call.
-        Err(Errno::NOSYS | Errno::PERM) => {
-            let _ = kill_process(entry.pid, signal);
-        }
-        Err(_) => {}
-    }
-}
-
-/// Reaps the next child that has ended, including adopted ones.
+/// Reaps the next child that has ended, including adopted ones, or reports one that was suspended.
 pub(super) fn reap() -> Option<(Pid, WaitStatus)> {
     loop {
-        match wait(WaitOptions::NOHANG) {
+        match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED) {
             Ok(reaped) => return reaped,
             Err(Errno::INTR) => {}
             Err(_) => return None,
@@ -115,9 +152,15 @@ fn listed_below(root: Pid) -> Option<Vec<Process>> {
         }
         // The children of a process that has ended belong to a subreaper by now, and are found the next time.
         parents.extend(listed_children(pid).unwrap_or_default());
-        found.extend(read_entry(pid));
+        found.extend(read_entry(pid).or_else(|| hidden_entry(pid)));
     }
     Some(found)
+}
+
+/// A process that /proc hides (`hidepid`). Its own children are found when it is dead and they are adopted.
+fn hidden_entry(pid: Pid) -> Option<Process> {
+    let group = getpgid(Some(pid)).ok()?.as_raw_nonzero().get();
+    Some(Process { pid, parent: 0, group, is_zombie: false })
 }
 
 /// Children are listed by the thread that started them.

@@ -1,4 +1,4 @@
-//! Signals for the child: those that the wrapper can catch and does not act on itself.
+//! Signals for the child. Some of them stop the replica while no child runs ([`super::StopSignals`]).
 
 use std::io;
 

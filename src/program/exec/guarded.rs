@@ -1,28 +1,24 @@
-//! A program and its guardian, as the wrapper sees them: starts the guardian, sends orders, receives reports, and does
-//! the guardian's work if it dies.
+//! A program and its guardian, as the wrapper sees them: starts the guardian, sends orders, receives reports, and
+//! notices if the guardian dies or hangs.
 
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io;
 use std::os::fd::BorrowedFd;
 use std::os::unix::process::CommandExt as _;
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tracing::error;
 
 use super::channel::Channel;
-use super::descendants;
 use super::message::{Order, Report, Setup};
 use super::program::Program;
 use super::stop_plan::{StopPlan, StopTimes};
-use crate::clock::{self, BootTimer, Moment};
+use crate::clock::{self, Moment};
 use crate::program::cli::{Environment, GUARD};
-
-/// How often the processes that a dead guardian left behind are killed again, until none is left.
-const KILL_EVERY: Duration = Duration::from_millis(5);
 
 /// The child's process group, for a process that must end at once; 0: there is none.
 static GROUP: AtomicI32 = AtomicI32::new(0);
@@ -37,9 +33,9 @@ pub fn kill_group_at_once() {
 /// A program and its guardian. The program is killed on drop.
 #[derive(Debug)]
 pub(super) struct GuardedProgram {
-    guardian: Child,
+    /// The process id of the sentinel, which is reaped with the orphans.
+    pid: u32,
     channel: Channel,
-    timer: BootTimer,
     times: StopTimes,
     /// The time of KILL in the last order to stop.
     kill_at: Option<Moment>,
@@ -51,27 +47,34 @@ pub(super) struct GuardedProgram {
 }
 
 impl GuardedProgram {
-    /// Starts a guardian, which starts the program with this standard input.
+    /// Starts a guardian below its sentinel, which starts the program with this standard input.
     pub(super) fn start(
         program: &Program,
         stdin: BorrowedFd<'_>,
         environment: &Environment,
+        directory: Option<&Path>,
         setup: &Setup,
     ) -> io::Result<Self> {
         let (channel, theirs) = Channel::pair()?;
         let mut command = Command::new("/proc/self/exe");
-        command.arg0("redleader").arg(GUARD).arg("--").arg(&program.path).args(&program.args);
+        command.arg0("rl-sentinel").args([GUARD, "--sentinel"]);
+        if let Some(cgroup) = &setup.cgroup {
+            command.arg("--cgroup").arg(&cgroup.0);
+        }
+        command.arg("--").arg(&program.path).args(&program.args);
         // A process group of its own: a terminal's Ctrl-C must reach only the wrapper.
         command.process_group(0).stdin(Stdio::from(File::from(theirs)));
         environment.apply(&mut command);
-        let guardian = command.spawn()?;
+        // By its name, since a deploy may have replaced it. The dot also needs the right to enter it.
+        if let Some(directory) = directory.filter(|directory| directory.join(".").is_dir()) {
+            command.current_dir(directory);
+        }
+        let pid = command.spawn()?.id();
         // The command keeps the guardian's end of the channel open until here.
         drop(command);
-        let timer = BootTimer::new()?;
         let program = Self {
-            guardian,
+            pid,
             channel,
-            timer,
             times: setup.times.into(),
             kill_at: None,
             unacknowledged: VecDeque::new(),
@@ -80,6 +83,11 @@ impl GuardedProgram {
         };
         program.channel.send_with(setup, stdin)?;
         Ok(program)
+    }
+
+    /// Expects the guardian to kill by this time, without an order.
+    pub(super) fn expect_kill(&mut self, kill_at: Moment) {
+        self.kill_at.get_or_insert(kill_at);
     }
 
     /// Sends new times.
@@ -115,19 +123,18 @@ impl GuardedProgram {
     pub(super) fn give_up_on_guardian(&mut self) {
         if !self.is_guardian_lost && !self.is_finished {
             self.take_over();
-            error!(pid = self.guardian.id(), "the guardian is late: killed it and what it guards");
+            error!(pid = self.pid, "the guardian is late: killing it and what it guards");
         }
     }
 
-    /// Kills what can be killed at once; [`GuardedProgram::finish_without_guardian`] does the rest.
+    /// Kills what can be killed at once; the caller does the rest.
     fn take_over(&mut self) {
         self.is_guardian_lost = true;
         kill_group_at_once();
-        let _ = self.guardian.kill();
     }
 
-    /// Waits for the next report; `None`: the guardian is lost, and [`GuardedProgram::finish_without_guardian`] has to
-    /// do its work. May be dropped while it waits.
+    /// Waits for the next report; `None`: the guardian is lost, and the caller has to do its work. May be dropped while
+    /// it waits.
     pub(super) async fn next_report(&mut self) -> Option<Report> {
         if self.is_guardian_lost {
             return None;
@@ -139,8 +146,8 @@ impl GuardedProgram {
         }
         self.take_over();
         match received {
-            Ok(_) => error!(pid = self.guardian.id(), "the guardian is gone: killing what it left"),
-            Err(why) => error!(pid = self.guardian.id(), reason = %why, "cannot read the guardian's report"),
+            Ok(_) => error!(pid = self.pid, "the guardian is gone: killing what it left"),
+            Err(why) => error!(pid = self.pid, reason = %why, "cannot read the guardian's report"),
         }
         None
     }
@@ -152,34 +159,11 @@ impl GuardedProgram {
             Report::Failed(_) | Report::Finished => {
                 self.is_finished = true;
                 GROUP.store(0, Ordering::SeqCst);
-                // The guardian exits after this report. If that takes a moment, it is reaped with the orphans.
-                let _ = self.guardian.try_wait();
             }
             // Its id may soon belong to another process, and the guardian kills what is left of its group.
             Report::Ended(_) => GROUP.store(0, Ordering::SeqCst),
-            Report::TimedOut => {}
+            Report::Suspended(_) | Report::TimedOut => {}
         }
-    }
-
-    /// Kills the guardian and all descendants until none is left. As a subreaper the wrapper adopts what the guardian
-    /// leaves behind.
-    pub(super) async fn finish_without_guardian(&mut self) -> io::Result<()> {
-        let mut quiet = 0;
-        // Twice, since a process that is forked while /proc is read may be missed once.
-        while quiet < 2 {
-            // The descendants of the guardian are adopted, and so found, only after its death. Zombies are reaped with
-            // the orphans.
-            let is_dead = !matches!(self.guardian.try_wait(), Ok(None));
-            let is_quiet = descendants::of_self().iter().all(|entry| entry.is_zombie);
-            quiet = if is_dead && is_quiet { quiet + 1 } else { 0 };
-            if !is_quiet {
-                descendants::signal_all(None, false, Signal::KILL);
-            }
-            self.timer.arm(clock::now() + KILL_EVERY)?;
-            self.timer.fired().await?;
-        }
-        self.is_finished = true;
-        Ok(())
     }
 
     fn send(&mut self, order: Order) {

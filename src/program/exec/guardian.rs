@@ -4,8 +4,6 @@
 //! arrive while the guardian runs. The guardian knows nothing of locks: it receives times, and keeps them. It always
 //! stops and kills first, and logs after that.
 
-use std::convert::Infallible;
-use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd as _, OwnedFd};
@@ -13,7 +11,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, WaitStatus, getpid, set_child_subreaper};
+use rustix::process::{Pid, Signal, WaitStatus, getpid, kill_process, set_child_subreaper};
 use rustix::thread::set_name;
 use tokio::signal::unix::{Signal as Arrivals, SignalKind, signal};
 use tracing::{error, warn};
@@ -21,19 +19,15 @@ use tracing::{error, warn};
 use super::channel::Channel;
 use super::descendants;
 use super::forward::FORWARDED;
-use super::inherited::Inherited;
+use super::inherited::{Inherited, unblock_signals};
 use super::message::{Order, Report, Setup, Status, signal_of};
 use super::panic::end_on_panic;
+use super::policy::StopTarget;
 use super::stop_plan::StopTimes;
+use super::{sentinel, stop_signals};
 use crate::clock::{self, BootTimer, Moment};
 use crate::program::cli::{DIE_WITH_PARENT, GuardArgs};
 use crate::program::log::{self, LogFormat, LogSettings};
-
-/// How often processes are killed again until they are gone, which also finds those that were forked in between.
-const KILL_EVERY: Duration = Duration::from_millis(5);
-/// The same after [`USUALLY_DEAD_AFTER`], for a process that cannot die because the kernel holds it.
-const KILL_LATER_EVERY: Duration = Duration::from_millis(200);
-const USUALLY_DEAD_AFTER: Duration = Duration::from_secs(1);
 
 /// What the guardian does to the child.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,20 +42,16 @@ enum Phase {
     },
 }
 
-/// Runs the guardian until the child and all its descendants are gone. Returns only after a failure.
-#[must_use]
-pub fn guard(args: &GuardArgs) -> io::Error {
-    match run(args) {
-        Ok(never) => match never {},
-        Err(error) => {
-            // Before the error is printed.
-            descendants::signal_all(None, false, Signal::KILL);
-            error
-        }
-    }
+/// Runs the guardian, or its sentinel, until the child and all its descendants are gone.
+///
+/// # Errors
+/// When the system refuses something, or the wrapper is gone before the start. All descendants are killed first.
+pub fn guard(args: &GuardArgs) -> io::Result<()> {
+    let ended = if args.sentinel { sentinel::run(args) } else { run(args) };
+    ended.inspect_err(|_| descendants::signal_all(None, false, Signal::KILL))
 }
 
-fn run(args: &GuardArgs) -> io::Result<Infallible> {
+fn run(args: &GuardArgs) -> io::Result<()> {
     let inherited = Inherited::read();
     // A name of its own in lists of processes.
     set_name(c"redleader-guard")?;
@@ -73,6 +63,7 @@ fn run(args: &GuardArgs) -> io::Result<Infallible> {
         let mut ended = signal(SignalKind::child())?;
         // A signal to all processes of a name or of a control group is for the wrapper, which sends the orders.
         let _handlers = ignore_signals(&inherited)?;
+        unblock_signals()?;
         let channel = Channel::new(io::stdin().as_fd().try_clone_to_owned()?)?;
         let Some((setup, stdin)) = channel.receive_with::<Setup>().await? else {
             return Err(io::Error::other("the wrapper is gone"));
@@ -81,21 +72,15 @@ fn run(args: &GuardArgs) -> io::Result<Infallible> {
         let level = setup.log_level.parse().map_err(io::Error::other)?;
         log::start(LogSettings { level, format }).map_err(io::Error::other)?;
         let mut guardian = Guardian::start(args, setup, stdin, channel)?;
-        guardian.watch(&mut ended).await?;
-        log::finish();
-        // The wrapper sees the end of the channel.
-        #[expect(clippy::exit, reason = "the guardian's work is done, and nothing remains to be returned")]
-        std::process::exit(0);
+        guardian.watch(&mut ended).await
     })
 }
 
 /// Catches signals without acting on them. A signal that was ignored at the start needs no handler, and stays ignored
 /// in the child.
 fn ignore_signals(inherited: &Inherited) -> io::Result<Vec<Arrivals>> {
-    let all = FORWARDED.into_iter().chain([Signal::TERM, Signal::INT]);
-    all.filter(|signal| !inherited.ignores(*signal))
-        .map(|ignored| signal(SignalKind::from_raw(ignored.as_raw())))
-        .collect()
+    let all = FORWARDED.into_iter().map(Signal::as_raw).chain(stop_signals::ALWAYS.map(|(_, number)| number));
+    all.filter(|signal| !inherited.ignores(*signal)).map(|ignored| signal(SignalKind::from_raw(ignored))).collect()
 }
 
 struct Guardian {
@@ -115,8 +100,9 @@ impl Guardian {
         let times = StopTimes::from(setup.times);
         let timer = BootTimer::new()?;
         let started = if clock::now() < times.stop_at {
-            spawn(args, &setup.inherited, stdin)
+            spawn(args, &setup, stdin)
         } else {
+            channel.send(&Report::TimedOut)?;
             Err(io::ErrorKind::TimedOut.into())
         };
         let child = match started {
@@ -153,17 +139,44 @@ impl Guardian {
     }
 
     fn reap(&mut self) {
+        let mut has_ended = false;
         while let Some((pid, status)) = descendants::reap() {
             if pid != self.child {
                 continue;
             }
+            if let Some(signal) = status.stopping_signal() {
+                self.report(&Report::Suspended(signal));
+                continue;
+            }
             self.is_reaped = true;
             self.report(&Report::Ended(status_of(status)));
-            if self.phase == Phase::Running && descendants::has_children() {
-                // Processes that it left in the background are not part of the work.
-                self.stop(self.setup.stop_signal, clock::now() + Duration::from_micros(self.setup.stop_timeout_us));
-            }
+            has_ended = true;
         }
+        if has_ended && descendants::has_children() {
+            self.stop_leftovers();
+        }
+    }
+
+    /// Processes that the child left in the background are not part of the work.
+    fn stop_leftovers(&mut self) {
+        if self.phase == Phase::Running {
+            let pids = descendants::ids();
+            self.stop(self.setup.stop_signal, clock::now() + Duration::from_micros(self.setup.stop_timeout_us));
+            let reason = "CMD or a hook ended before them: run lasting work as CMD, in the foreground";
+            warn!(pids, reason, "stopping background processes");
+        } else if self.setup.stop_target == StopTarget::Program {
+            self.ask_to_stop(self.setup.stop_signal);
+        }
+    }
+
+    fn ask_to_stop(&self, signal: i32) {
+        if self.setup.stop_target == StopTarget::Program && !self.is_reaped {
+            let _ = kill_process(self.child, signal_of(signal));
+        } else {
+            descendants::signal_all(Some(self.child), !self.is_reaped, signal_of(signal));
+        }
+        // A stopped process cannot handle the signal before it is continued.
+        descendants::signal_all(Some(self.child), !self.is_reaped, Signal::CONT);
     }
 
     fn handle_order(&mut self, order: Order) {
@@ -172,7 +185,7 @@ impl Guardian {
             Order::SetTimes(times) => self.times = times.into(),
             Order::Stop { signal, kill_at } => self.stop(signal, Moment::from_micros(kill_at)),
             Order::Forward(signal) if !self.is_reaped => {
-                let _ = rustix::process::kill_process(self.child, signal_of(signal));
+                let _ = kill_process(self.child, signal_of(signal));
             }
             Order::Forward(_) => {}
         }
@@ -181,9 +194,7 @@ impl Guardian {
     fn stop(&mut self, signal: i32, kill_at: Moment) {
         match &mut self.phase {
             Phase::Running => {
-                descendants::signal_all(Some(self.child), !self.is_reaped, signal_of(signal));
-                // A stopped process cannot handle the signal before it is continued.
-                descendants::signal_all(Some(self.child), !self.is_reaped, Signal::CONT);
+                self.ask_to_stop(signal);
                 self.phase = Phase::Stopping { kill_at };
             }
             Phase::Stopping { kill_at: current } => *current = kill_at.min(*current),
@@ -209,7 +220,7 @@ impl Guardian {
             self.phase = Phase::Killing { since: now };
         }
         if let Phase::Killing { .. } = self.phase {
-            descendants::signal_all(Some(self.child), !self.is_reaped, Signal::KILL);
+            descendants::kill_all(self.setup.cgroup.as_ref(), Some(self.child), !self.is_reaped);
         }
         if is_orphaned {
             warn!(pid = self.child.as_raw_nonzero().get(), "the wrapper is gone: killing what it started");
@@ -224,8 +235,7 @@ impl Guardian {
         match self.phase {
             Phase::Running => self.times.stop_at,
             Phase::Stopping { kill_at } => kill_at.min(self.times.kill_at),
-            Phase::Killing { since } if now < since + USUALLY_DEAD_AFTER => now + KILL_EVERY,
-            Phase::Killing { .. } => now + KILL_LATER_EVERY,
+            Phase::Killing { since } => descendants::next_kill(since, now),
         }
     }
 
@@ -238,13 +248,14 @@ impl Guardian {
 
 /// Starts the program through this binary, which ties itself to the guardian before it becomes the program. The process
 /// group exists before the program runs, so that no signal to the group can go astray.
-fn spawn(args: &GuardArgs, inherited: &Inherited, stdin: OwnedFd) -> io::Result<Pid> {
-    let inherited = serde_json::to_string(inherited).map_err(io::Error::other)?;
-    let words =
-        [DIE_WITH_PARENT.into(), "--inherited".into(), inherited, std::process::id().to_string()].map(OsString::from);
-    let words = words.into_iter().chain(args.program.iter().cloned());
+fn spawn(args: &GuardArgs, setup: &Setup, stdin: OwnedFd) -> io::Result<Pid> {
     let mut command = Command::new("/proc/self/exe");
-    command.args(words).process_group(0).stdin(Stdio::from(File::from(stdin)));
+    command.args([DIE_WITH_PARENT, "--inherited", &serde_json::to_string(&setup.inherited)?]);
+    if let Some(cgroup) = &setup.cgroup {
+        command.arg("--cgroup").arg(&cgroup.0);
+    }
+    command.arg(std::process::id().to_string()).args(&args.program);
+    command.process_group(0).stdin(Stdio::from(File::from(stdin)));
     let child = command.spawn().inspect_err(|why| error!(reason = %why, "cannot start the child"))?;
     // It is reaped with all other children.
     i32::try_from(child.id()).ok().and_then(Pid::from_raw).ok_or_else(|| io::Error::other("a process without an id"))

@@ -11,7 +11,7 @@ use std::fs;
 use std::io;
 
 use nix::sys::signal::{SigSet, Signal as Named};
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 
 /// Signals as a set of bits: signal n is bit n - 1, as in /proc.
@@ -38,8 +38,8 @@ impl Inherited {
 
     /// Whether this signal was ignored, and therefore stays so.
     #[must_use]
-    pub fn ignores(&self, signal: Signal) -> bool {
-        has(self.ignored, signal.as_raw())
+    pub fn ignores(&self, signal: i32) -> bool {
+        has(self.ignored, signal)
     }
 
     /// Restores what this process changed, for the program that it is about to become.
@@ -62,6 +62,12 @@ pub fn unblock_signals() -> io::Result<()> {
     Ok(SigSet::empty().thread_set_mask()?)
 }
 
+/// Whether a process catches this signal or waits for it. One that /proc hides may do so.
+pub(super) fn is_handled_by(pid: i32, signal: i32) -> bool {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    ["SigCgt:", "SigBlk:"].iter().any(|name| mask(&status, name).is_none_or(|mask| has(mask, signal)))
+}
+
 const fn has(mask: Mask, signal: i32) -> bool {
     mask >> (signal - 1) & 1 == 1
 }
@@ -73,6 +79,8 @@ fn mask(status: &str, name: &str) -> Option<Mask> {
 
 #[cfg(test)]
 mod tests {
+    use rustix::process::Signal;
+
     use super::*;
 
     #[test]

@@ -3,7 +3,9 @@
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 
+use super::cgroup::Cgroup;
 use super::inherited::Inherited;
+use super::policy::StopTarget;
 use super::stop_plan::StopTimes;
 use crate::clock::Moment;
 
@@ -16,6 +18,9 @@ pub(super) struct Setup {
     pub(super) stop_timeout_us: u64,
     /// The signal for the child when no new deadline arrives in time.
     pub(super) lost_signal: i32,
+    pub(super) stop_target: StopTarget,
+    /// The control group for the program, if the system allows one.
+    pub(super) cgroup: Option<Cgroup>,
     pub(super) log_level: String,
     pub(super) is_log_json: bool,
     /// What the program inherits, as the wrapper did.
@@ -61,6 +66,8 @@ pub(super) enum Report {
     Started(i32),
     /// The child could not be started.
     Failed(String),
+    /// The child was suspended by this signal.
+    Suspended(i32),
     /// The child ended.
     Ended(Status),
     /// No new deadline arrived in time: the child gets its stop signal.

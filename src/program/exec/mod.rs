@@ -14,6 +14,8 @@
 //!   group and every descendant, and it exits when none is left.
 //! * Guardian and wrapper are subreapers: no descendant escapes by forking twice, whichever of the two dies.
 //! * The child dies with the guardian, by the kernel's parent death signal ([`crate::program::command::die_with_parent`]).
+//! * Where the system allows it, the program has a control group that the kernel kills as a whole ([`Containment`]).
+//! * If wrapper and guardian die together, the *sentinel*, a third subreaper between them, kills what is left.
 //! * [`StopPlan`] has the times: stop signal, KILL, and everything dead before the deadline.
 //!
 //! What remains: if wrapper, guardian and child are all stopped at once and continued later, the child may act before
@@ -28,18 +30,28 @@ mod message;
 mod channel;
 pub mod guardian;
 mod descendants;
+mod containment;
+mod cgroup;
+mod sentinel;
+mod state;
+mod stop_signals;
+mod terminal;
 mod orphans;
 mod forward;
 mod inherited;
 mod suspension;
 mod panic;
 
+pub(crate) use cgroup::Cgroup;
+pub use containment::{Containment, Unkillable};
 pub use forward::FORWARDED;
 pub use guarded::kill_group_at_once;
 pub use inherited::{Inherited, unblock_signals};
 pub use panic::end_on_panic;
-pub use policy::{OnExit, OnLost, Once};
+pub use policy::{OnExit, OnLost, Once, StopTarget};
 pub use program::{CommandError, Program};
+pub use state::WorkState;
 pub use stop_plan::{StopPlan, StopTimes};
+pub use stop_signals::StopSignals;
 pub use suspension::{Suspension, is_job};
 pub use wrapper::{Plan, Wrapper};

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use rustix::process::Signal;
+use serde::{Deserialize, Serialize};
 
 /// What happens when the child ends on its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnExit {
     /// Release the lock, and exit with the child's code.
     Exit,
-    /// Keep the lock, and restart the child after a pause.
+    /// Keep the lock, and restart the child after a pause. One that keeps failing costs the lock.
     Restart,
     /// Release the lock, and campaign again after a pause.
     Release,
@@ -26,6 +27,15 @@ pub struct Once {
     pub keep_for: Option<Duration>,
     /// The lock is kept after a failure, too.
     pub keeps_after_failure: bool,
+}
+
+/// Which processes get the stop signal. KILL always goes to all of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StopTarget {
+    /// The program and all its descendants.
+    All,
+    /// The program, and its descendants only when it has ended.
+    Program,
 }
 
 /// What happens when leadership is lost.

@@ -1,10 +1,11 @@
 //! The wrapper: starts work when a leadership begins, and stops it before the election may go on after the end.
 
 mod once;
+mod running;
 
-use std::fs::File;
 use std::io;
-use std::os::fd::AsFd as _;
+use std::path::PathBuf;
+use std::rc::Rc;
 use std::time::Duration;
 
 use rustix::process::{Signal, getpid, set_child_subreaper};
@@ -12,13 +13,14 @@ use tokio::sync::mpsc;
 use tracing::level_filters::LevelFilter;
 use tracing::{debug, error, info, warn};
 
+use super::containment::Containment;
 use super::forward::{self, FORWARDED};
-use super::guarded::GuardedProgram;
 use super::inherited::Inherited;
-use super::message::{Report, Setup, Status};
+use super::message::Status;
 use super::orphans;
-use super::policy::{OnExit, OnLost, Once};
+use super::policy::{OnExit, OnLost, Once, StopTarget};
 use super::program::Program;
+use super::state::WorkState;
 use super::stop_plan::{StopPlan, StopTimes};
 use super::suspension::is_job;
 use crate::clock::{self, BootTimer, Moment, millis};
@@ -28,12 +30,9 @@ use crate::program::backoff::Backoff;
 use crate::program::cli::Environment;
 use crate::program::exit::ExitCode;
 use redleader_core::event::StepDown;
-use redleader_core::moment::micros;
+use redleader_core::name::Identity;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
-
-/// How a program that cannot be started counts, as for a shell.
-const CANNOT_RUN: Status = Status::Code(ExitCode::NotExecutable.code() as i32);
 
 /// A replica that is about to exit does not campaign again.
 const FOREVER: Duration = Duration::from_hours(1);
@@ -42,6 +41,8 @@ const FOREVER: Duration = Duration::from_hours(1);
 const PAUSE: Duration = Duration::from_secs(1);
 /// The longest of these pauses.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
+/// How often in a row a child that fails within [`MAX_PAUSE`] is restarted before other replicas get their turn.
+const MAX_RESTARTS: u32 = 3;
 
 /// What runs while this replica leads, and how it is stopped.
 #[derive(Clone, Debug)]
@@ -62,6 +63,14 @@ pub struct Plan {
     pub once: Once,
     /// The signal that asks the child to stop.
     pub stop_signal: Signal,
+    /// Which processes get it.
+    pub stop_target: StopTarget,
+    /// How the programs are killed.
+    pub containment: Containment,
+    /// The name of the programs' working directory.
+    pub directory: Option<PathBuf>,
+    /// This replica's name.
+    pub identity: Identity,
     /// The environment of the programs, without the token.
     pub environment: Environment,
     /// The level of the log, which is also the guardian's.
@@ -84,8 +93,9 @@ pub struct Wrapper {
     timer: BootTimer,
     restarts: Backoff,
     hooks: Backoff,
-    /// Since when this replica has waited for others that hold the lock.
-    waits_since: Option<Moment>,
+    state: Rc<WorkState>,
+    /// How often in a row the child has failed soon after its start.
+    failures: u32,
     /// The child has been started, perhaps in an earlier leadership.
     has_begun: bool,
 }
@@ -151,11 +161,11 @@ impl Wrapper {
     ///
     /// # Errors
     /// When the system refuses a signal or a timer, or to make this process a subreaper.
-    pub fn new(plan: Plan, watch: Watch, requests: Requests) -> io::Result<Self> {
+    pub fn new(plan: Plan, watch: Watch, requests: Requests, state: Rc<WorkState>) -> io::Result<Self> {
         set_child_subreaper(Some(getpid()))?;
         // An ignored signal stays ignored, and Ctrl-Z is handled by the wrapper.
         let is_job = is_job();
-        let is_kept = |signal: &Signal| plan.inherited.ignores(*signal) || is_job && *signal == Signal::TSTP;
+        let is_kept = |signal: &Signal| plan.inherited.ignores(signal.as_raw()) || is_job && *signal == Signal::TSTP;
         let signals = forward::listen(FORWARDED.into_iter().filter(|signal| !is_kept(signal)))?;
         let timer = BootTimer::new()?;
         tokio::spawn(async {
@@ -173,7 +183,8 @@ impl Wrapper {
             timer,
             restarts,
             hooks,
-            waits_since: None,
+            state,
+            failures: 0,
             has_begun: false,
         })
     }
@@ -273,7 +284,7 @@ impl Wrapper {
                 return Ok(None);
             }
             let code = end.status.unwrap_or(Status::Signal(Signal::KILL.as_raw())).code();
-            match self.plan.on_exit {
+            match self.policy_after(code, end.ran) {
                 OnExit::Exit => {
                     self.keep(token, began, code).await?;
                     self.request(Request::Resign { reason: StepDown::ChildExited, stand_back: FOREVER }).await;
@@ -294,150 +305,18 @@ impl Wrapper {
         }
     }
 
-    /// Runs one program until it ends, or is stopped by the end of the leadership or by its own limit.
-    async fn run_program(&mut self, token: Token, job: Job, program: &Program) -> io::Result<ProgramEnd> {
-        let began = clock::now();
-        let mut end = ProgramEnd { status: None, was_stopped: false, ran: Duration::ZERO };
-        let Some(deadline) = self.phase(token, began).deadline() else {
-            return Ok(ProgramEnd { was_stopped: true, ..end });
-        };
-        log_deadline(token, deadline);
-        let setup = self.setup(self.stop_times(job, deadline, began));
-        let mut environment = self.plan.environment.clone();
-        environment.set("REDLEADER_TOKEN", token.to_string());
-        // A hook must not read the input of the child.
-        let (stdin, nothing) = (io::stdin(), File::open("/dev/null")?);
-        let stdin = if job == Job::Child { stdin.as_fd() } else { nothing.as_fd() };
-        let mut guarded = match GuardedProgram::start(program, stdin, &environment, &setup) {
-            Ok(guarded) => guarded,
-            Err(why) => {
-                error!(token, program = job.as_str(), reason = %why, "cannot start program");
-                return Ok(ProgramEnd { status: Some(CANNOT_RUN), ..end });
-            }
-        };
-        let mut kill_at: Option<Moment> = None;
-        loop {
-            let wake_at = self.update_guardian(token, job, began, &mut guarded, &mut kill_at);
-            end.was_stopped |= kill_at.is_some() && end.status.is_none();
-            self.timer.arm(wake_at)?;
-            tokio::select! {
-                biased;
-                report = guarded.next_report() => match report {
-                    Some(Report::Finished) => break,
-                    Some(report) => self.handle_report(token, job, began, &report, &mut end).await,
-                    None => {
-                        guarded.finish_without_guardian().await?;
-                        break;
-                    }
-                },
-                changed = self.watch.changed(), if !self.is_election_over => self.is_election_over = !changed,
-                Some(signal) = self.signals.recv() => guarded.forward(signal),
-                fired = self.timer.fired() => {
-                    fired?;
-                    // No report waits to be read here. After a pause of the wrapper, the guardian is not the one that
-                    // hung.
-                    if guarded.hung_at(&self.plan.stop_plan) <= clock::now() {
-                        guarded.give_up_on_guardian();
-                    }
-                }
-            }
+    /// What follows this end of the child.
+    fn policy_after(&mut self, code: u8, ran: Duration) -> OnExit {
+        let is_recent = |at| clock::now().since(at) <= self.plan.stop_plan.stop_timeout();
+        if self.state.asked_at.take().is_some_and(is_recent) {
+            // The child has taken a signal to the wrapper for "stop".
+            return OnExit::Exit;
         }
-        end.ran = clock::now().since(began);
-        debug!(token, program = job.as_str(), elapsed_ms = millis(end.ran), "program and descendants are gone");
-        Ok(end)
-    }
-
-    /// Sends the guardian what follows from the state of the leadership. Returns when to do that again.
-    fn update_guardian(
-        &self,
-        token: Token,
-        job: Job,
-        began: Moment,
-        guarded: &mut GuardedProgram,
-        last_kill_at: &mut Option<Moment>,
-    ) -> Moment {
-        let now = clock::now();
-        let plan = &self.plan.stop_plan;
-        let phase = self.phase(token, now);
-        let next = match phase {
-            LeadershipPhase::Leading { work_until, .. } => work_until,
-            LeadershipPhase::SteppingDown { deadline, .. } => deadline,
-            LeadershipPhase::Over { .. } => now + plan.slack().max(Duration::from_millis(1)),
-        };
-        if let Some(deadline) = phase.deadline() {
-            let times = self.stop_times(job, deadline, began);
-            if guarded.times() != times {
-                // Logged first, so that the deadline in force is never later than the one in the log.
-                log_deadline(token, deadline);
-                guarded.set_times(times);
-            }
-        }
-        let kill_at = match phase {
-            LeadershipPhase::Leading { .. } => None,
-            LeadershipPhase::SteppingDown { .. } if job == Job::OnSteppedDown => None,
-            LeadershipPhase::SteppingDown { reason, .. } | LeadershipPhase::Over { reason } if plan.is_late(reason) => {
-                None
-            }
-            LeadershipPhase::SteppingDown { reason, .. } => Some((reason, now + plan.stop_timeout())),
-            LeadershipPhase::Over { reason } => Some((reason, now)),
-        };
-        if let Some((reason, kill_at)) = kill_at
-            && last_kill_at.is_none_or(|last| kill_at < last && matches!(phase, LeadershipPhase::Over { .. }))
-        {
-            let signal = self.stop_signal(reason);
-            guarded.stop(signal, kill_at);
-            *last_kill_at = Some(kill_at);
-            info!(
-                token,
-                program = job.as_str(),
-                reason = reason.as_str(),
-                signal = signal.as_raw(),
-                "stopping program"
-            );
-        }
-        // At least a millisecond from now: a time that has passed must not make a busy loop.
-        next.min(guarded.hung_at(plan)).max(now + Duration::from_millis(1))
-    }
-
-    async fn handle_report(&mut self, token: Token, job: Job, began: Moment, report: &Report, end: &mut ProgramEnd) {
-        let elapsed_ms = millis(clock::now().since(began));
-        let program = job.as_str();
-        match report {
-            Report::Started(pid) => {
-                info!(token, program, pid, boot_ms = clock::now().as_millis(), "program started");
-            }
-            Report::Failed(why) => {
-                error!(token, program, reason = why, "cannot start program");
-                end.status.get_or_insert(CANNOT_RUN);
-            }
-            Report::Ended(status) => {
-                end.status = Some(*status);
-                let (code, is_told) = (status.code(), end.was_stopped);
-                info!(token, program, code, elapsed_ms, is_told, "program ended");
-            }
-            Report::TimedOut => {
-                end.was_stopped |= end.status.is_none();
-                // Even if an extend succeeds now, the work is being stopped, so that the leadership has to end.
-                if job == Job::Child && self.is_leading(token) {
-                    let stand_back = Duration::ZERO;
-                    self.request(Request::Resign { reason: StepDown::RenewTimeout, stand_back }).await;
-                }
-            }
-            Report::Received | Report::Finished => {}
-        }
-    }
-
-    fn setup(&self, times: StopTimes) -> Setup {
-        let plan = &self.plan;
-        Setup {
-            times: times.into(),
-            stop_signal: plan.stop_signal.as_raw(),
-            stop_timeout_us: micros(plan.stop_plan.stop_timeout()),
-            lost_signal: self.stop_signal(StepDown::RenewTimeout).as_raw(),
-            log_level: plan.log_level.to_string(),
-            is_log_json: plan.is_log_json,
-            inherited: plan.inherited,
-        }
+        let has_failed = code != ExitCode::Success.code() && ran < MAX_PAUSE;
+        self.failures = if has_failed { self.failures.saturating_add(1) } else { 0 };
+        let cannot_start = [ExitCode::NotExecutable, ExitCode::NotFound].iter().any(|exit| exit.code() == code);
+        let is_broken = cannot_start || self.failures > MAX_RESTARTS;
+        if is_broken && self.plan.on_exit == OnExit::Restart { OnExit::Release } else { self.plan.on_exit }
     }
 
     fn stop_times(&self, job: Job, deadline: Moment, began: Moment) -> StopTimes {
@@ -510,8 +389,4 @@ impl Wrapper {
     async fn request(&self, request: Request) {
         let _ = self.requests.send(request).await;
     }
-}
-
-fn log_deadline(token: Token, deadline: Moment) {
-    debug!(token, deadline_ms = deadline.as_millis(), "sending the deadline to the guardian");
 }

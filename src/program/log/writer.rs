@@ -15,7 +15,7 @@ use std::time::Duration;
 use nix::sys::signal::SigSet;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::setpriority_process;
-use rustix::thread::gettid;
+use rustix::thread::{SecureComputingMode, gettid, secure_computing_mode};
 use tracing_subscriber::fmt::MakeWriter;
 
 /// How many bytes of lines may wait: about 200 lines, in addition to the 64 KiB that a pipe holds.
@@ -89,7 +89,10 @@ impl Shared {
         // signal. This thread starts no process that could inherit the blocked signals.
         let _ = SigSet::all().thread_block();
         // On a busy machine the election is more urgent than its log. On Linux this changes only this thread.
-        let _ = setpriority_process(Some(gettid()), NICENESS);
+        // A filter of system calls may kill the process for the attempt.
+        if secure_computing_mode() != Ok(SecureComputingMode::Filter) {
+            let _ = setpriority_process(Some(gettid()), NICENESS);
+        }
         loop {
             match self.next_job() {
                 Job::Write(line) => {

@@ -3,18 +3,24 @@
 use std::io;
 use std::time::Duration;
 
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use super::Wrapper;
 use crate::clock::{self, Moment, millis};
 use crate::program::exec::policy::Once;
 use crate::program::exit::ExitCode;
+use redleader_core::leadership::{NoLeader, State};
 use redleader_core::reply::Token;
+
+/// For how many quarantines a job waits for a quorum at least. By default that is less than cron's minute.
+const MIN_QUARANTINES: u32 = 5;
 
 impl Wrapper {
     /// Waits for the next leadership. Returns the exit code if there is nothing to wait for: the election has ended, or
-    /// others have held the lock for as long as this replica may wait.
+    /// this replica has waited for other holders, or for the nodes, as long as it may.
     pub(super) async fn next_leadership(&mut self) -> io::Result<Result<Token, u8>> {
+        let (mut held_since, mut away_since) = (None, None);
+        let mut may_have_left_key = self.watch.leadership().last_step_down.is_some();
         loop {
             if self.is_election_over {
                 return Ok(Err(ExitCode::Success.code()));
@@ -23,15 +29,37 @@ impl Wrapper {
             if let Some(token) = leadership.work {
                 return Ok(Ok(token));
             }
+            let Some(limit) = self.plan.once.wait_at_most else {
+                self.idle(None).await?;
+                continue;
+            };
             let mut gives_up_at = None;
-            if let (Some(limit), Some(holder)) = (self.plan.once.wait_at_most, leadership.holder(now)) {
-                let at = *self.waits_since.get_or_insert(now) + limit;
+            if let Some(holder) = leadership.holder(now) {
+                away_since = None;
+                // A key that this process could not release expires within a quarantine. That of a namesake does not.
+                let may_be_own = may_have_left_key && holder.owner.identity() == Some(self.plan.identity.as_str());
+                let limit = if may_be_own { limit.max(leadership.quarantine) } else { limit };
+                let at = *held_since.get_or_insert(now) + limit;
                 if at <= now {
                     let reason = "another replica has the lock, and --wait-at-most is over";
                     info!(holder = holder.owner.identity(), reason, "program not run");
                     return Ok(Err(self.plan.once.if_held));
                 }
                 gives_up_at = Some(at);
+            } else if let NoLeader::NoQuorum(reason) = leadership.no_leader(now) {
+                if leadership.phase != State::Starting && leadership.reachable() < leadership.quorum {
+                    (held_since, may_have_left_key) = (None, true);
+                }
+                // The next run comes later than --keep-for, so processes do not pile up within that time.
+                let limit = limit.max(self.plan.once.keep_for.unwrap_or_default());
+                let at = *away_since.get_or_insert(now) + limit.max(leadership.quarantine * MIN_QUARANTINES);
+                if at <= now {
+                    error!(reason, "program not run: no quorum");
+                    return Ok(Err(ExitCode::LeadershipLost.code()));
+                }
+                gives_up_at = Some(at);
+            } else {
+                away_since = None;
             }
             self.idle(gives_up_at).await?;
         }
