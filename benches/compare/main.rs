@@ -24,13 +24,14 @@ mod process;
 mod readyz;
 mod release;
 mod rounds;
+mod scripts;
 mod side;
 mod window;
 
 /// A part of the page: its name on the command line, and what measures it.
 type Part = (&'static str, fn() -> page::Text);
 
-const PARTS: [Part; 7] = [
+const PARTS: [Part; 8] = [
     ("rounds", rounds::measure),
     ("hung", hung::measure),
     ("crowd", crowd::measure),
@@ -38,6 +39,7 @@ const PARTS: [Part; 7] = [
     ("many", many::measure),
     ("readyz", readyz::measure),
     ("release", release::measure),
+    ("release-scripts", scripts::measure),
 ];
 
 fn main() {

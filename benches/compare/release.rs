@@ -14,12 +14,19 @@ const SOON: Duration = Duration::from_secs(30);
 /// With these a leader extends every 10 ms.
 pub const QUICK: [&str; 6] = ["--ttl", "2s", "--renew-every", "10ms", "--node-timeout", "10ms"];
 
+/// The commands of this build and of the last release.
+pub fn binaries() -> Option<[PathBuf; 2]> {
+    Some([setting("REDLEADER_BIN")?, setting("REDLEADER_LAST_BIN")?].map(PathBuf::from))
+}
+
+/// A part that needs the last release, where there is none.
+pub fn not_measured(title: &'static str) -> Text {
+    let headline = "not measured, because this checkout's history does not have the last release.".to_owned();
+    Text { title, headline, body: String::new() }
+}
+
 pub fn measure() -> Text {
-    let binaries = ["REDLEADER_BIN", "REDLEADER_LAST_BIN"].map(|name| setting(name).map(PathBuf::from));
-    let [Some(this), Some(last)] = &binaries else {
-        let headline = "not measured, because this checkout's history does not have it.".to_owned();
-        return Text { title: TITLE, headline, body: String::new() };
-    };
+    let Some([this, last]) = &binaries() else { return not_measured(TITLE) };
     let servers = Servers::of(Flavour::Redis70, 3);
     let mut taken = [(); 2].map(|()| <[Taken; 3]>::default());
     for turn in 0..scale().pick(4, 40) {

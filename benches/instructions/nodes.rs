@@ -117,7 +117,9 @@ impl Connection {
     /// What a server without replicas says, where nothing is in the way of this lock.
     fn answer(&mut self, words: &[&str]) -> Value {
         match *words {
-            ["INFO", ..] => bulk(&format!("redis_version:8.0.0\r\nrun_id:{}\r\nrole:master\r\n", self.run)),
+            ["INFO", ..] => {
+                bulk(&format!("redis_version:8.0.0\r\nrun_id:{0}\r\nrole:master\r\nmaster_replid:{0}\r\n", self.run))
+            }
             ["EVAL", ..] => bulk(&self.run),
             ["EVALSHA", _, _, _, _, _quarantine, _told] => self.found("free", "", "0", "0"),
             ["EVALSHA", _, _, _, _, owner, ttl, token, ..] => {

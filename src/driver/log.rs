@@ -159,7 +159,7 @@ impl Log {
                 warn!(%lock, node = nodes[*node], reason, "refilled on a node");
             }
             Event::NodeQuarantined { node, left } => {
-                let reason = "new to this lock or restarted: it may have forgotten a grant";
+                let reason = "new to this lock, restarted, promoted or restored: it may have forgotten a grant";
                 info!(%lock, node = nodes[*node], reason, elapsed_ms = 0, left_ms = millis(*left), "node in quarantine");
             }
             Event::ClockStepped { node } => {

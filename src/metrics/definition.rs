@@ -79,7 +79,7 @@ definitions! {
     QUARANTINE "redleader_quarantine_seconds" ["lock"]
         "The quarantine in use: how long the vote of a node that may have forgotten a grant does not count."
     APP_HEALTHY "redleader_app_healthy" ["lock"]
-        "Whether the app is healthy; absent unless --app-ready is given."
+        "Whether the app is healthy; absent without --app-ready or --app-detect."
     HIGHER_PRIORITIES "redleader_higher_priorities" ["lock"]
         "How many priorities are higher than this replica's: it leaves a free lock to those for a moment."
     LEADERSHIP_FILE_ERRORS "redleader_leadership_file_errors_total" ["lock"]

@@ -171,7 +171,12 @@ const SENTENCES: [(&str, Kind); 37] = [
 #[must_use]
 pub fn classify(text: &str) -> Kind {
     if let Some(ours) = text.strip_prefix("REDLEADER ") {
-        return if ours.starts_with("NORUN") { Kind::NoRunId } else { Kind::BadState };
+        return match ours.split(' ').next() {
+            Some("NORUN") => Kind::NoRunId,
+            Some("NOREPLID") => Kind::UnseenFailover,
+            Some("NOTATOMIC") => Kind::Exact(Cause::NotAtomic),
+            _ => Kind::BadState,
+        };
     }
     row(text).map_or(Kind::Unknown, |(_, kind)| *kind)
 }

@@ -22,6 +22,7 @@ mod resolver;
 mod settings;
 pub(crate) mod subscription;
 mod tls;
+pub mod usage;
 mod waiting;
 mod wire;
 
@@ -41,7 +42,6 @@ use redleader_core::reply::{AttemptId, Kind, NodeEvent, NodeIndex, Operation, Ou
 use connection::{Connection, ConnectionId, Flight, Form};
 pub(crate) use dial::Reached;
 pub use erase::erase;
-pub use handshake::hides_failover;
 use opening::Opening;
 pub use request::Heard;
 use request::{Asker, Lane, Pending};

@@ -44,6 +44,7 @@ static EXTEND: LazyLock<Script> = script!(
     "local WHAT, HELD, OWNER, QUARANTINE, TOLD = 'extend', 'lost-owner', ARGV[1], ARGV[4], ARGV[5]\n",
     include_str!("script/prelude.lua"),
     include_str!("script/extend.lua"),
+    include_str!("script/databases.lua"),
     include_str!("script/answer.lua")
 );
 static LOOK: LazyLock<Script> = script!(
@@ -145,7 +146,7 @@ impl Scripts {
     }
 
     /// The script call for a request; `None` for surveys and operations of plain locks, which use no script from here.
-    /// `run_id`: what the connection knows about the server's run if scripts may not call INFO, else empty
+    /// `run_id`: what the connection knows about the server's run if scripts may not call INFO, else empty or `?`
     /// (`script/prelude.lua`).
     #[must_use]
     pub fn call<'a>(&'a self, what: &'a Operation, run_id: &'a str) -> Option<Call<'a>> {

@@ -1,1 +1,69 @@
 //! What a server has been through, and what kind of server it is.
+
+mod kinds;
+mod names;
+mod numbers;
+mod older_data;
+mod replication;
+
+use std::time::Duration;
+
+use crate::support::{Flavour, Port, Replica, ReplicaOptions, Server, ServerOptions, eventually};
+
+const SOON: Duration = Duration::from_secs(30);
+const STATE: &str = "{job}:redleader";
+const TTL: Duration = Duration::from_secs(3);
+
+fn candidate(identity: &str, nodes: &[String]) -> ReplicaOptions {
+    let timing = ["--ttl", "3s", "--renew-every", "300ms", "--node-timeout", "300ms"];
+    ReplicaOptions::new("job", identity, nodes).args(timing)
+}
+
+/// A server that gives a new replica its data at once.
+fn server(flavour: Flavour) -> Server {
+    Server::start(flavour, ServerOptions::new().args(["--repl-diskless-sync", "no"]))
+}
+
+#[track_caller]
+fn order(server: &Server, words: &[&str]) {
+    let answer = server.cli(words);
+    assert!(!answer.is_error(), "{words:?}: {answer:?}");
+}
+
+#[track_caller]
+fn wait_for_info(server: &Server, line: &str) {
+    eventually(line, SOON, || server.cli(&["INFO", "replication"]).text().contains(line).then_some(()));
+}
+
+/// Makes a server a replica, and waits until it has the data.
+fn follow(replica: &Server, primary: &Server) {
+    order(replica, &["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
+    wait_for_info(replica, "master_link_status:up");
+}
+
+/// Makes a server the replica of a primary that is not there, for as long as the port is kept.
+pub fn demote(server: &Server) -> Port {
+    let nobody = Port::claim();
+    order(server, &["REPLICAOF", "127.0.0.1", &nobody.number().to_string()]);
+    nobody
+}
+
+pub fn promote(server: &Server) {
+    order(server, &["REPLICAOF", "NO", "ONE"]);
+}
+
+/// Waits for a round of extends that began after now, and succeeded.
+#[track_caller]
+fn wait_for_extend(leader: &Replica) {
+    let extends = || leader.metric("extend_attempts_total", &[("outcome", "ok")]);
+    let before = extends();
+    eventually("it extends", SOON, || {
+        assert!(leader.logged("stepping down").is_empty(), "a healthy leader has stepped down");
+        (extends() >= before + 2.0).then_some(())
+    });
+}
+
+#[track_caller]
+fn wait_for_holder(standby: &Replica, leader: &Replica) {
+    eventually("it knows who leads", SOON, || (standby.leader_json()["holder"] == leader.identity()).then_some(()));
+}

@@ -125,6 +125,7 @@ fn works(name: &str, lack: Lack, hand_over: HandOver, findings: &[&str]) -> Node
         (code == 0).then_some(page)
     });
     assert!(page.contains("leader  a, token "), "{page}");
+    assert_eq!(nodes.sent("CONFIG"), 0, "only doctor asks for a setting");
     let found = nodes.doctor();
     let said: Vec<&str> =
         found.json["findings"].as_array().unwrap().iter().filter_map(|finding| finding["problem"].as_str()).collect();
@@ -159,7 +160,7 @@ fn works(name: &str, lack: Lack, hand_over: HandOver, findings: &[&str]) -> Node
         &format!("elected, extended, handed over ({hand_over:?}) in {gap} ms; status 0; doctor: {}", said.join(" ")),
     );
     // What proxies are known not to know is never sent.
-    for never in ["SCRIPT", "HELLO", "CLIENT", "CONFIG"] {
+    for never in ["SCRIPT", "HELLO", "CLIENT"] {
         let by_us = nodes.proxies.iter().flat_map(Proxy::seen).filter(|seen| seen.name == never).count();
         assert_eq!(by_us, 0, "{never} was sent");
     }

@@ -313,7 +313,7 @@ fn a_fake_proxy_that_denies_info_in_scripts_gets_the_run_id_with_each_script() {
     asker.ask(look());
     let call = fake.calls().into_iter().find(|call| call.name == "EVALSHA").unwrap();
     // It was never a replica.
-    assert_eq!((call.word(5), call.word(6)), ("200".to_owned(), format!("{RUN} -")));
+    assert_eq!((call.word(5), call.word(6)), ("200".to_owned(), RUN.to_owned()));
 }
 
 /// C1, C123

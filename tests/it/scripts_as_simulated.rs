@@ -12,9 +12,10 @@ use redleader::nodes::script::{self, Scripts};
 use redleader_core::name::{Identity, LockName, Owner};
 use redleader_core::reply::{Answer, Claim, Ended, Kind, Operation, Outcome, RunId, Successor};
 
-use crate::asker::settings;
+use crate::asker::{claim, settings};
+use crate::histories::{demote, promote};
 use crate::support::resp::{self, Client};
-use crate::support::{Data, Flavour, Rng, Server, ServerOptions, Value, figure, let_time_pass, scale, setting};
+use crate::support::{Data, Flavour, Port, Rng, Server, ServerOptions, Value, figure, let_time_pass, scale, setting};
 
 #[path = "../../crates/core/tests/sim/node.rs"]
 mod node;
@@ -61,6 +62,17 @@ const PROBE: &str = "local time = redis.call('TIME') \
 enum Step {
     Ask(Operation),
     Other(Act),
+    Replication(Change),
+}
+
+/// What replication does to a server, and what earlier releases made of it.
+#[derive(Clone, Copy, Debug)]
+enum Change {
+    /// To a replica that accepts writes.
+    Demote,
+    Promote,
+    ForgetPromotion,
+    Unrecord,
 }
 
 /// What others do.
@@ -184,6 +196,10 @@ struct Twins {
     scripts: Scripts,
     node: NodeState,
     run: String,
+    /// What states record of promotions, by their numbers.
+    promotions: Vec<String>,
+    /// The address of its primary, while it is a replica.
+    primary: Option<Port>,
     steps: u64,
     /// What was answered, and how often, so that a dull history is noticed.
     answered: BTreeMap<String, u64>,
@@ -207,6 +223,8 @@ impl Twins {
             scripts,
             node: NodeState::new(RunId(0)),
             run: String::new(),
+            promotions: vec!["-".to_owned()],
+            primary: None,
             steps: 0,
             answered: BTreeMap::new(),
             doubts: 0,
@@ -252,6 +270,10 @@ impl Twins {
         self.steps += 1;
         match step {
             Step::Ask(what) => self.ask(what),
+            Step::Replication(change) => {
+                self.replicate(*change);
+                Ok(())
+            }
             Step::Other(act) => {
                 self.act(*act);
                 // It took its time, so that its key's end is the server's word.
@@ -372,6 +394,32 @@ impl Twins {
         }
     }
 
+    fn replicate(&mut self, change: Change) {
+        match change {
+            Change::Demote => {
+                self.cli(&["CONFIG", "SET", "replica-read-only", "no"]);
+                self.primary = Some(demote(&self.server));
+            }
+            Change::Promote => {
+                promote(&self.server);
+                self.primary = None;
+                let info = self.cli(&["INFO", "replication"]).text();
+                self.node.promotion = self.promotions.len().try_into().ok();
+                self.promotions.extend(info.lines().find_map(|line| Some(line.strip_prefix("master_replid:")?.into())));
+            }
+            Change::ForgetPromotion => {
+                // As when the backlog expires.
+                self.cli(&["DEBUG", "CHANGE-REPL-ID"]);
+                self.node.promotion = None;
+            }
+            Change::Unrecord => {
+                self.cli(&["HDEL", STATE, "promoted"]);
+                self.node.state.promoted = None;
+            }
+        }
+        self.node.is_replica = self.primary.is_some();
+    }
+
     fn spoil(&mut self, act: Act) {
         let later = self.time() / 1000 + 70_000;
         let (field, value) = match act {
@@ -431,6 +479,7 @@ impl Twins {
         };
         let count = |field: &str, value: u64| (value > 0 || is_there(field)).then(|| value.to_string());
         put("run", state.run.map(|_| self.full_run(state.run, real)));
+        put("promoted", state.promoted.map(|number| self.promotions[number as usize].clone()));
         put("born", state.born.map(|born| born.to_string()));
         put("token", if state.unreadable { Some("nonsense".to_owned()) } else { count("token", state.token) });
         // Empty while the lock is kept for a replica.
@@ -591,6 +640,29 @@ fn a_node_is_what_it_is_simulated_as_redis_7_0() {
 #[test]
 fn a_node_is_what_it_is_simulated_as_valkey_9() {
     compare(Flavour::Valkey9);
+}
+
+#[test]
+fn a_node_is_what_it_is_simulated_as_through_demotions_and_promotions() {
+    use Change::{Demote, ForgetPromotion, Promote, Unrecord};
+    let quarantine = Duration::from_millis(1);
+    let claim = Claim { ttl: Duration::from_mins(10), quarantine, ..claim("a:1", 7) };
+    let mut steps = Vec::new();
+    // While the lock is free, and while it is held.
+    for ask in [Operation::Look { quarantine }, Operation::Extend(claim)] {
+        for change in [ForgetPromotion, Unrecord, Demote, Promote, Unrecord, ForgetPromotion, Demote, Promote] {
+            steps.extend([Step::Other(Act::Wait { ms: 3 }), Step::Replication(change)]);
+            steps.extend(
+                [Operation::Observe { quarantine }, Operation::Look { quarantine }, ask.clone()].map(Step::Ask),
+            );
+        }
+    }
+    for flavour in Flavour::ALL {
+        assert_eq!(Twins::start(flavour).play(&steps, None), Ok(()), "{}", flavour.as_str());
+    }
+    for plant in Plant::OF_PASTS.into_iter().filter(|plant| plant.place() == Place::Script) {
+        assert!(Twins::start(Flavour::Redis70).play(&steps, Some(plant)).is_err(), "{plant:?} makes no difference");
+    }
 }
 
 /// Every bug of a script that the simulator can plant is a difference that is found and made short.

@@ -6,7 +6,9 @@ use std::time::Duration;
 use crate::leadership::Vote;
 use crate::moment::{Moment, micros, signed};
 use crate::name::Owner;
-use crate::reply::{Answer, Kind, Reply, RunId};
+use crate::planted::{Bug, has};
+use crate::reply::{Answer, Kind, Reply, RunId, Token, Verdict};
+use crate::timing::Timing;
 
 /// A clock's rate is reported only after this long. Over a shorter time the uncertainty of the round trip hides it.
 const RATE_AFTER: Duration = Duration::from_secs(30);
@@ -37,8 +39,8 @@ pub(super) struct Evidence {
     pub(super) quarantined_until: Option<Moment>,
     /// The ttl of the key that it was last seen to hold, if this replica's quarantine is too short for it; else zero.
     pub(super) long_ttl: Duration,
-    /// Until when it may have forgotten a key with a long ttl.
-    long_doubt: Option<Moment>,
+    /// Until when it may have forgotten a key: one with a long ttl, or because its data went back.
+    doubt: Option<Moment>,
     run: Option<Run>,
     lost: Option<Moment>,
 }
@@ -65,6 +67,7 @@ struct Run {
     first_clock: (Moment, i64),
     stepped: Option<Moment>,
     latest: Reading,
+    progress: Progress,
 }
 
 /// The latest answer, by when it was asked for.
@@ -73,6 +76,44 @@ struct Reading {
     time_us: u64,
     sent: Moment,
     received: Moment,
+}
+
+/// What one run of a server has shown, and can take back only by forgetting.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+struct Progress {
+    /// Its largest token.
+    token: Token,
+    /// Every leadership with a token up to this one is finished.
+    over: Token,
+    /// Until when it holds the lock for the leadership that follows `over`, unless that is released.
+    held_until: Moment,
+}
+
+impl Progress {
+    /// What one answer shows.
+    fn of(reply: &Reply, answer: &Answer, timing: &Timing) -> Self {
+        // An attempt that is given up leaves no trace in `over`, so only a leadership that has extended counts. Where
+        // tokens are ahead of the clocks, that of an attempt can follow `over` too.
+        let is_led = answer.owner_token == Some(answer.over + 1) && answer.over < answer.time_us;
+        let left = answer.left.filter(|_| is_led && answer.verdict == Verdict::Seen && !answer.quarantined);
+        let sure = |left: Duration| left.min(timing.ttl()) * (1000 - timing.margin_permille()) / 1000;
+        let held_until = left.map(|left| reply.sent + sure(left));
+        Self { token: answer.token, over: answer.over, held_until: held_until.unwrap_or_default() }
+    }
+
+    /// What both show, in whichever order they came.
+    fn and(self, other: Self) -> Self {
+        let (over, held_until) = (self.over, self.held_until).max((other.over, other.held_until));
+        Self { token: self.token.max(other.token), over, held_until }
+    }
+
+    /// Whether an answer that the node gave later comes from older data.
+    fn is_taken_back(self, reply: &Reply, answer: &Answer) -> bool {
+        let is_smaller = answer.token < self.token && !has(Bug::SmallerTokenCounts);
+        // A copy from the same leadership has the same token, and a key that ends too early.
+        let is_early = answer.verdict == Verdict::Free && reply.received < self.held_until;
+        is_smaller || is_early && answer.over <= self.over && !has(Bug::EarlyEndCounts)
+    }
 }
 
 /// What a reply revealed.
@@ -119,6 +160,7 @@ impl Evidence {
                     first_clock: (reply.received, middle(clock)),
                     stepped: None,
                     latest,
+                    progress: Progress::default(),
                 });
                 if follows_another {
                     return Observation::OtherRun;
@@ -128,21 +170,41 @@ impl Evidence {
         Observation::Nothing
     }
 
+    /// Learns how far the node's data has come, and returns whether it went back. `answered`: when the answer before this
+    /// one came. A request that was sent by then may have been carried out first, and proves nothing.
+    pub(super) fn note_progress(
+        &mut self,
+        reply: &Reply,
+        answer: &Answer,
+        answered: Option<Moment>,
+        timing: &Timing,
+    ) -> bool {
+        let Some(run) = &mut self.run else { return false };
+        let went_back =
+            answered < Some(reply.sent) && run.progress.is_taken_back(reply, answer) && !has(Bug::NoQuarantine);
+        let shown = Progress::of(reply, answer, timing);
+        run.progress = if went_back { shown } else { run.progress.and(shown) };
+        if went_back {
+            self.doubt_until(reply.received + timing.quarantine());
+        }
+        went_back
+    }
+
     /// The node said `lost`: replies to earlier requests no longer count.
     pub(super) fn note_lost(&mut self, at: Moment) {
         self.lost = Some(at);
     }
 
-    /// The node may have forgotten a key with a long ttl.
+    /// The node may have forgotten a key that can last until then.
     pub(super) fn doubt_until(&mut self, until: Moment) {
-        self.long_doubt = self.long_doubt.max(Some(until));
+        self.doubt = self.doubt.max(Some(until));
     }
 
-    /// Until when the node's replies do not count, by this replica's clock: because its run is new, or because its
-    /// clock was stepped. The first run that was ever seen of a node does not count as new.
+    /// Until when the node's replies do not count, by this replica's clock: because its run is new, its clock was
+    /// stepped, or its data went back. The first run that was ever seen of a node does not count as new.
     pub(super) fn doubtful_until(&self, quarantine: Duration) -> Option<Moment> {
         let run = self.run.as_ref()?;
-        self.changed_at().max(run.stepped).map(|since| since + quarantine).max(self.long_doubt)
+        self.changed_at().max(run.stepped).map(|since| since + quarantine).max(self.doubt)
     }
 
     /// Whether its clock was stepped within one quarantine before its latest answer.
@@ -211,4 +273,43 @@ pub fn lower_median<T: Ord + Copy>(mut values: Vec<T>) -> Option<T> {
     values.sort_unstable();
     let middle = values.len().checked_sub(1)? / 2;
     values.get(middle).copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::reply::{Op, Outcome};
+    use crate::timing::TimingConfig;
+
+    /// Whether a look with this token, sent and answered at these milliseconds, shows older data.
+    fn went_back(evidence: &mut Evidence, times: [u64; 2], token: Token) -> bool {
+        let timing = Timing::new(&TimingConfig::with_ttl(Duration::from_secs(1))).unwrap();
+        let [sent, received] = times.map(|ms| Moment::from_micros(ms * 1000));
+        let reply = Reply { attempt: 0, round: 0, node: 0, op: Op::Look, sent, received, outcome: Outcome::Unsent };
+        let answer = Answer {
+            verdict: Verdict::Free,
+            owner: None,
+            owner_token: None,
+            left: Some(Duration::ZERO),
+            token,
+            over: 0,
+            ttl: timing.ttl(),
+            time_us: sent.as_micros(),
+            run: RunId(1),
+            quarantined: false,
+        };
+        let answered = evidence.answered();
+        evidence.note(&reply, &answer, timing.ttl());
+        evidence.note_progress(&reply, &answer, answered, &timing)
+    }
+
+    #[test]
+    fn a_smaller_token_is_older_data_only_if_it_was_asked_for_after_the_larger_one_came() {
+        let mut evidence = Evidence::default();
+        assert!(!went_back(&mut evidence, [10, 20], 7));
+        assert!(!went_back(&mut evidence, [15, 25], 6), "it may have overtaken the first on another connection");
+        assert!(went_back(&mut evidence, [30, 40], 6));
+        assert!(!went_back(&mut evidence, [50, 60], 6), "the doubt would never end");
+        assert_eq!(evidence.doubtful_until(Duration::ZERO), Some(Moment::from_micros(1_140_000)));
+    }
 }

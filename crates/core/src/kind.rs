@@ -365,6 +365,11 @@ causes! {
         "the command SELECT does not work there"
         "enable it, or leave the database out of the URL"
         "enable that command, or leave the database out of the URL";
+    /// `unsupported`: other commands can run in the middle of a script.
+    NotAtomic Unsupported
+        "the server may run other commands in the middle of a script"
+        "use Redis or Valkey"
+        "use Redis or Valkey: two replicas could get this server's vote at once";
 }
 
 #[cfg(test)]

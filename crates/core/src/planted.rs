@@ -28,6 +28,8 @@ bugs! {
     RefilledInQuarantine
     OneNodeEnds
     DamagedToken
+    SmallerTokenCounts
+    EarlyEndCounts
     TokenOfOneNode
     TokenWithoutClocks
     TokenOfUpperMedian

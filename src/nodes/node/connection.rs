@@ -143,7 +143,7 @@ pub(super) struct Connection {
     first: u64,
     replies: Vec<Value>,
     told: RunSource,
-    standing: Option<ServerIdentity>,
+    identity: ServerIdentity,
     /// The round trip of the handshake.
     trip: Duration,
 }
@@ -166,8 +166,8 @@ impl Connection {
             lanes: Lanes::default(),
             first: 0,
             replies: Vec::new(),
-            told: server.told.clone(),
-            standing: server.standing.clone(),
+            told: server.told,
+            identity: server.identity.clone(),
             trip: server.trip,
         }
     }
@@ -212,7 +212,7 @@ impl Connection {
             plain::command(step, is_whole).write_packed_command(&mut self.unwritten);
             return (Form { is_whole, ..form }, Shape::One);
         }
-        let told = self.told.argument(form.marks);
+        let told = self.told.argument(&self.identity, form.marks);
         let Some(call) = scripts.call(what, &told) else {
             let survey = scripts.survey(self.may_count_subscribers);
             self.unwritten.extend(survey.get_packed_pipeline());
@@ -238,9 +238,9 @@ impl Connection {
         }
     }
 
-    /// Asks whether the same server still answers; only where another one could take its place.
+    /// Asks whether the same server still answers.
     pub(super) fn check_server(&mut self, patience: Duration) {
-        if self.standing.is_some() && self.closes_at.is_none() {
+        if self.closes_at.is_none() {
             self.ask_who();
             let asked = Asked::Unawaited { lane: None, acquire: None, patience };
             self.flights.push_back(Flight { asked, sent: clock::now(), form: Form::default(), shape: Shape::Check });
@@ -249,7 +249,7 @@ impl Connection {
 
     /// A release is no vote, so it does not matter which server answers it.
     fn is_bracketed(&self, what: &Operation) -> bool {
-        matches!(self.told, RunSource::Knows(_))
+        self.told == RunSource::Told
             && match what {
                 Operation::Look { .. } | Operation::Observe { .. } | Operation::Acquire(_) | Operation::Extend(_) => {
                     true
@@ -306,7 +306,7 @@ impl Connection {
     }
 
     /// One value from all answers to a request; `None` unless the server that gave it is the one at the handshake.
-    fn answer_of(&self, shape: Shape, mut replies: Vec<Value>) -> Option<Value> {
+    fn answer_of(&mut self, shape: Shape, mut replies: Vec<Value>) -> Option<Value> {
         match shape {
             Shape::One => replies.pop(),
             Shape::Survey(_) => Some(Value::Array(replies)),
@@ -320,10 +320,10 @@ impl Connection {
     }
 
     /// Whether these answers to [`ServerIdentity::QUESTIONS`] are the same server's.
-    fn is_still(&self, answers: &[Value]) -> bool {
-        let ([server, replication], Some(standing)) = (answers, &self.standing) else { return false };
+    fn is_still(&mut self, answers: &[Value]) -> bool {
+        let [server, replication] = answers else { return false };
         let (Ok(server), Ok(replication)) = (info_text(server), info_text(replication)) else { return false };
-        standing.is_still(&Info(server), &Info(replication))
+        self.identity.confirm(&Info(server), &Info(replication))
     }
 
     fn flight(&self, serial: u64) -> Option<&Flight> {

@@ -15,17 +15,18 @@ use crate::nodes::node::credentials::Credentials;
 use crate::nodes::node::settings::NodeSettings;
 use crate::nodes::node::wire::Wire;
 use crate::nodes::script::Scripts;
-use redleader_core::reply::{Kind, RunId};
+use redleader_core::reply::{Cause, Kind, RunId};
 
 /// What a server says about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Server {
     /// The run of the server.
     pub(super) run: RunId,
-    /// What scripts are told about the server.
+    /// How scripts learn which server they run on.
     pub(super) told: RunSource,
-    /// Its identity, if another server can take its place behind the connection.
-    pub(super) standing: Option<ServerIdentity>,
+    pub(super) identity: ServerIdentity,
+    /// A fail-over is likely enough to ask for it between scripts. That only lets a quarantine begin sooner.
+    pub(super) is_watched: bool,
     /// 16 hex digits of `master_replid`.
     pub(super) replid: u64,
     /// It has a memory limit and a policy that may evict the lock's keys.
@@ -37,55 +38,65 @@ pub(super) struct Server {
 }
 
 /// How a script learns on which run of the server it runs (protocol rule 2).
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RunSource {
-    /// It asks INFO itself, also about promotions where there are or were replicas.
-    Asks { promotions: bool },
+    /// It asks INFO itself, which has to show promotions unless the user does without them.
+    Asks { needs_promotions: bool },
     /// It may not ask. It is told what the server said outside of scripts, which is checked before and after each
     /// script.
-    Knows(ServerIdentity),
+    Told,
 }
 
 /// Distinguishes this server from one that takes its place behind a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ServerIdentity {
     run_id: String,
-    /// The replication id that it took when it was promoted, or `-`; `None` if INFO does not show it.
+    /// The replication id that it took when it was promoted, or empty; `None` if INFO has no such ids.
     promotion: Option<String>,
 }
 
 impl RunSource {
     /// The argument for a script. `is_seen`: the server behind the connection was confirmed to be this one.
-    pub(super) fn argument(&self, is_seen: bool) -> String {
+    pub(super) fn argument(self, server: &ServerIdentity, is_seen: bool) -> String {
         match self {
-            Self::Asks { promotions: false } => String::new(),
-            Self::Asks { promotions: true } => "*".to_owned(),
-            Self::Knows(ServerIdentity { run_id, promotion }) => {
+            Self::Asks { needs_promotions: true } => String::new(),
+            Self::Asks { needs_promotions: false } => "?".to_owned(),
+            Self::Told => {
                 let mark = if is_seen { "!" } else { "" };
-                let promotion = promotion.as_ref().map_or_else(String::new, |promotion| format!(" {promotion}"));
-                format!("{mark}{run_id}{promotion}")
+                let promotion = server.promotion().map_or_else(String::new, |promotion| format!(" {promotion}"));
+                format!("{mark}{}{promotion}", server.run_id)
             }
         }
     }
 }
 
 impl ServerIdentity {
-    /// The questions whose answers [`Self::is_still`] checks.
+    /// The questions whose answers [`Self::confirm`] checks.
     pub(super) const QUESTIONS: [&str; 2] = ["server", "replication"];
 
-    fn of(run_id: &str, replication: &Info<'_>) -> Self {
+    pub(super) fn of(run_id: &str, replication: &Info<'_>) -> Self {
         let promotion = replication.get("master_replid").map(|id| {
             let was_replica = replication.get("master_replid2").is_some_and(|old| old.bytes().any(|byte| byte != b'0'));
-            if was_replica { id.to_owned() } else { "-".to_owned() }
+            if was_replica { id.to_owned() } else { String::new() }
         });
         Self { run_id: run_id.to_owned(), promotion }
     }
 
-    /// Whether these answers come from the same server, without a promotion in between. A server remembers its last
-    /// promotion until long after its last replica has left.
-    pub(super) fn is_still(&self, server: &Info<'_>, replication: &Info<'_>) -> bool {
+    fn promotion(&self) -> Option<&str> {
+        self.promotion.as_deref().filter(|promotion| !promotion.is_empty())
+    }
+
+    /// Whether these answers come from the same server, as a primary and without a promotion in between. A promotion
+    /// that it no longer shows is forgotten here too, so that all connections tell scripts the same.
+    pub(super) fn confirm(&mut self, server: &Info<'_>, replication: &Info<'_>) -> bool {
         let now = Self::of(server.get("run_id").unwrap_or_default(), replication);
-        now.run_id == self.run_id && (now.promotion == self.promotion || now.promotion.as_deref() == Some("-"))
+        let is_same = now.run_id == self.run_id
+            && replication.other_role().is_none()
+            && (now.promotion == self.promotion || now.promotion.as_deref() == Some(""));
+        if is_same {
+            *self = now;
+        }
+        is_same
     }
 }
 
@@ -150,23 +161,21 @@ async fn introduce(
     check_server(wire, &server, &replication, &cluster).await?;
     let run_id = run_id_of(&server, &again)?;
     let run = leading_hex(run_id, 12).ok_or_else(|| Failure::new(Kind::NoRunId, "INFO gives a run_id that is none"))?;
-    let standing = ServerIdentity::of(run_id, &replication);
+    let identity = ServerIdentity::of(run_id, &replication);
     let has_replicas = replication.get("connected_slaves").is_some_and(|count| count != "0");
-    let was_replica = standing.promotion.as_ref().is_some_and(|promotion| promotion != "-");
-    let promotions = has_replicas || was_replica;
+    let needs_promotions = !settings.url.may_fail_over_unseen;
     let told = match text("EVAL", probe)? {
-        "" => RunSource::Knows(standing.clone()),
-        same if same == run_id => RunSource::Asks { promotions },
+        "" => RunSource::Told,
+        same if same == run_id => RunSource::Asks { needs_promotions },
         _ => return Err(spread()),
     };
-    let may_ask = matches!(told, RunSource::Asks { .. });
-    let hides_failover =
-        !settings.url.may_fail_over_unseen && hides_failover(standing.promotion.is_some(), has_replicas, may_ask);
-    let standing = (promotions || matches!(told, RunSource::Knows(_))).then_some(standing);
+    // The `run_id` alone is not enough: a server keeps it when it is demoted, and a proxy may show its own.
+    let hides_failover = needs_promotions && identity.promotion.is_none();
     Ok(Server {
         run: RunId(run),
         told,
-        standing,
+        is_watched: has_replicas || identity.promotion().is_some() || told == RunSource::Told,
+        identity,
         // Two addresses of one server show the same id. Where it is hidden, the run has to do.
         replid: leading_hex(replication.get("master_replid").unwrap_or(run_id), 16).unwrap_or(run),
         evicts: memory.get("maxmemory").is_some_and(|limit| limit != "0")
@@ -176,11 +185,13 @@ async fn introduce(
     })
 }
 
-/// Whether a replica could take the server's place behind the connection without any sign. The `run_id` alone is not
-/// enough, since a proxy may show its own.
-#[must_use]
-pub const fn hides_failover(shows_replid: bool, has_replicas: bool, scripts_may_ask: bool) -> bool {
-    !shows_replid && (has_replicas || !scripts_may_ask)
+/// Why this kind of server can never be a node, judging by the section `server` of INFO.
+pub(super) fn unfit(server: &Info<'_>) -> Option<Failure> {
+    if ["redis_mode", "server_mode"].into_iter().any(|key| server.get(key) == Some("sentinel")) {
+        return Some(Failure::new(Kind::Sentinel, "it is a Sentinel, which holds no keys"));
+    }
+    let text = "it is Garnet, whose scripts are not atomic by default";
+    server.get("garnet_version").map(|_| Failure::new(Kind::Exact(Cause::NotAtomic), text))
 }
 
 /// Refuses servers that are not independent primaries, or cannot run our scripts.
@@ -190,10 +201,10 @@ async fn check_server(
     replication: &Info<'_>,
     cluster: &Info<'_>,
 ) -> Result<(), Failure> {
-    if server.get("redis_mode") == Some("sentinel") {
-        return Err(Failure::new(Kind::Sentinel, "it is a Sentinel, which holds no keys"));
+    if let Some(unfit) = unfit(server) {
+        return Err(unfit);
     }
-    if let Some(role) = replication.get("role").filter(|role| *role != "master") {
+    if let Some(role) = replication.other_role() {
         return Err(Failure::new(Kind::Readonly, format!("its role is {role}")));
     }
     if let Some(version) = server.get("redis_version")
@@ -242,6 +253,11 @@ pub(super) struct Info<'a>(pub(super) &'a str);
 impl<'a> Info<'a> {
     pub(super) fn get(&self, key: &str) -> Option<&'a str> {
         self.0.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':')).map(str::trim_end)
+    }
+
+    /// The role, unless it is that of a primary.
+    fn other_role(&self) -> Option<&'a str> {
+        self.get("role").filter(|role| *role != "master")
     }
 }
 

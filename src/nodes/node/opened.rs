@@ -42,7 +42,7 @@ impl Node {
         self.said = None;
         self.connections += 1;
         self.current = Some(Connection::new(self.connections, wire, &server));
-        if server.standing.is_some() {
+        if server.is_watched {
             self.waiting.alarm(clock::now() + self.settings.redial, Due::Check(self.connections));
         }
         around.heard.push_back(Heard::Connected(self.index, took));

@@ -1,4 +1,4 @@
-//! Everything that `doctor` asks a node, over one connection and without writing anything.
+//! Everything that `doctor` asks a node, without writing anything.
 //!
 //! A candidate's handshake ends at the first fault. A probe goes on, so that a person can mend all of them at once.
 
@@ -12,9 +12,10 @@ use crate::clock::{self, Moment};
 use crate::nodes::error::{self, Failure};
 use crate::nodes::node::credentials::Credentials;
 use crate::nodes::node::dial::{self, Budget, Reached};
-use crate::nodes::node::handshake::{Talk, accept, command, info_text, text};
+use crate::nodes::node::handshake::{Info, RunSource, ServerIdentity, Talk, accept, command, info_text, text, unfit};
 use crate::nodes::node::resolver::Resolver;
 use crate::nodes::node::settings::NodeSettings;
+use crate::nodes::node::usage::Usage;
 use crate::nodes::node::wire::Wire;
 use crate::nodes::script::{self, Scripts};
 use redleader_core::reply::{Answer, Kind, Operation, Outcome};
@@ -144,6 +145,18 @@ pub async fn refusal(settings: &NodeSettings, scripts: &Scripts) -> Option<Kind>
     if denied.is_empty() { refusals.first().map(|refusal| refusal.kind) } else { Some(Kind::Noperm) }
 }
 
+/// How else a node is used, as far as it shows that. It has a connection of its own, since a proxy may hang up on these
+/// questions.
+pub async fn usage(settings: &NodeSettings, scripts: &Scripts) -> Usage {
+    let mut usage = Usage::default();
+    if let (Some(lock), Ok(mut entry)) = (scripts.lock(), enter(settings).await) {
+        let asked = usage.ask(&mut entry.wire, settings.url.db, lock);
+        // What was answered until then counts.
+        let _ = Budget::new(settings.connect_timeout).wait(Kind::Timeout, "INFO and CONFIG", asked).await;
+    }
+    usage
+}
+
 /// A connection after the login.
 struct Entry {
     wire: Wire,
@@ -258,10 +271,15 @@ async fn ask_all(
             || inside.as_ref().is_ok_and(|inside| !inside.is_empty() && *inside != run_id));
     let named = settings.url.username.clone().or_else(|| settings.username.clone());
     let user = text("ACL", whoami).map(str::to_owned).ok().or(named).unwrap_or_else(|| "default".to_owned());
-    let mut facts = match info.as_ref().ok().and_then(unfit).or(database) {
+    // The later errors of an unfit server would point to something else.
+    let mut facts = match unfit(&Info(info_text(server).unwrap_or_default())).or(database) {
         Some(unfit) => Facts::of_unfit(unfit),
         None => {
-            let told_run = if inside.as_ref().is_ok_and(String::is_empty) { run_id.as_str() } else { "" };
+            let is_told = inside.as_ref().is_ok_and(String::is_empty) && !run_id.is_empty();
+            let needs_promotions = !settings.url.may_fail_over_unseen;
+            let source = if is_told { RunSource::Told } else { RunSource::Asks { needs_promotions } };
+            let replication = others.first().and_then(|section| info_text(section).ok()).unwrap_or_default();
+            let told_run = &source.argument(&ServerIdentity::of(&run_id, &Info(replication)), false);
             let has_cluster = info.as_ref().is_ok_and(|info| info.text("cluster_enabled") == "1");
             Second { scripts, quarantine, told_run, user: &user, has_cluster }.ask(wire).await?
         }
@@ -271,12 +289,6 @@ async fn ask_all(
     facts.scripts = inside.map(|inside| !inside.is_empty());
     facts.user = user;
     Ok(facts)
-}
-
-/// Why a server does not even have keys, judging by INFO. Its later errors would point to something else.
-fn unfit(info: &Properties) -> Option<Failure> {
-    let is_sentinel = info.text("redis_mode") == "sentinel";
-    is_sentinel.then(|| Failure::new(Kind::Sentinel, "INFO says that it is a Sentinel, which holds no keys"))
 }
 
 impl Facts {

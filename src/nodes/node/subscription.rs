@@ -10,7 +10,7 @@ use std::time::Duration;
 use redis::Value;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::watch;
-use tracing::debug;
+use tracing::{debug, warn};
 
 use crate::clock::{self, Moment};
 use crate::nodes::error::Failure;
@@ -27,6 +27,9 @@ const QUIET: Duration = Duration::from_secs(45);
 
 /// Channels in one command.
 const AT_ONCE: usize = 100;
+
+/// Channels of ended locks that a connection may keep where UNSUBSCRIBE is refused. With more, it is made again.
+const MAX_STALE: usize = 1000;
 
 /// Listens at the place that the node's own connection has reached, until that watch closes.
 pub(crate) async fn run(settings: Arc<NodeSettings>, wakes: Arc<Wakes>, mut reached: watch::Receiver<Option<Reached>>) {
@@ -78,7 +81,10 @@ async fn listen(
     loop {
         tokio::select! {
             heard = tokio::time::timeout(channels.silent_until.since(clock::now()), channels.next()) => match heard {
-                Ok(Ok(Some(channel))) => wakes.wake(&channel),
+                Ok(Ok(Some([channel, message]))) => match databases(&message) {
+                    Some(databases) => warn_of_databases(settings, &channel, databases),
+                    None => wakes.wake(&channel),
+                },
                 Ok(Ok(None)) => {}
                 Ok(Err(failure)) => return Err(failure),
                 Err(_) if channels.owed > 0 => return Err(Failure::new(Kind::Timeout, "SUBSCRIBE has no answer")),
@@ -102,10 +108,24 @@ async fn listen(
                 }
                 some = added.first().cloned().or(some);
                 channels.tell("SUBSCRIBE", &added).await?;
-                channels.tell("UNSUBSCRIBE", &removed).await?;
+                channels.leave(&removed).await?;
             }
         }
     }
+}
+
+/// The two databases in a message of `script/databases.lua`.
+fn databases(message: &str) -> Option<[u32; 2]> {
+    let (one, other) = message.strip_prefix("databases ")?.split_once(' ')?;
+    Some([one.parse().ok()?, other.parse().ok()?])
+}
+
+fn warn_of_databases(settings: &NodeSettings, channel: &str, [one, other]: [u32; 2]) {
+    let reason = format!(
+        "databases {one} and {other} each have a leader: give all replicas of a workload the same database, and each \
+         workload its own lock name"
+    );
+    warn!(lock = LockName::of_channel(channel), node = settings.url.name(), reason, "lock in two databases");
 }
 
 /// The connection. The client library has one too, which keeps two copies of each channel's name.
@@ -117,6 +137,8 @@ struct Channels {
     owed: usize,
     /// By when something has to come.
     silent_until: Moment,
+    /// How many channels were kept since the server refused to let one go; `None` if it never did.
+    stale: Option<usize>,
 }
 
 impl Channels {
@@ -125,7 +147,7 @@ impl Channels {
         let budget = Budget::new(patience);
         let mut wire = dial_again(&settings.url, &settings.tls, place, budget).await?;
         budget.wait(Kind::Timeout, "the subscription", log_in(&mut wire, settings)).await?;
-        Ok(Self { line: Line::new(wire), patience, owed: 0, silent_until: clock::now() + QUIET })
+        Ok(Self { line: Line::new(wire), patience, owed: 0, silent_until: clock::now() + QUIET, stale: None })
     }
 
     /// Enters or leaves the channels of these locks.
@@ -152,18 +174,32 @@ impl Channels {
         Ok(())
     }
 
-    /// The channel of the next message; `None` if something else has come.
-    async fn next(&mut self) -> Result<Option<String>, Failure> {
+    async fn leave(&mut self, locks: &[LockName]) -> Result<(), Failure> {
+        let Some(stale) = &mut self.stale else { return self.tell("UNSUBSCRIBE", locks).await };
+        *stale += locks.len();
+        if *stale > MAX_STALE { Err(Failure::new(Kind::Connect, "UNSUBSCRIBE is refused")) } else { Ok(()) }
+    }
+
+    /// The channel and the text of the next message; `None` if something else has come.
+    async fn next(&mut self) -> Result<Option<[String; 2]>, Failure> {
         let value = poll_fn(|cx| self.line.poll_value(cx)).await?;
         if let Value::ServerError(error) = &value {
-            return Err(Failure::from_server(error));
+            let failure = Failure::from_server(error);
+            if !failure.text.to_ascii_lowercase().contains("unsubscribe") {
+                return Err(failure);
+            }
+            // The other locks keep their wake-ups. One refusal stands for any number of confirmations.
+            self.stale.get_or_insert(0);
+            (self.owed, self.silent_until) = (0, clock::now() + QUIET);
+            return Ok(None);
         }
         let Value::Array(parts) = &value else { return Ok(None) };
-        let [Value::BulkString(kind), Value::BulkString(channel), _] = parts.as_slice() else { return Ok(None) };
+        let [Value::BulkString(kind), Value::BulkString(channel), text] = parts.as_slice() else { return Ok(None) };
         if kind != b"message" {
             self.owed = self.owed.saturating_sub(1);
         }
         self.silent_until = clock::now() + if self.owed > 0 { self.patience } else { QUIET };
-        Ok((kind == b"message").then(|| String::from_utf8_lossy(channel).into_owned()))
+        let Value::BulkString(text) = text else { return Ok(None) };
+        Ok((kind == b"message").then(|| [channel, text].map(|part| String::from_utf8_lossy(part).into_owned())))
     }
 }

@@ -271,16 +271,15 @@ fn system_roots() -> Arc<RootCertStore> {
     if roots.is_empty() { roots } else { Arc::clone(ROOTS.get_or_init(|| roots)) }
 }
 
-/// Checks a server as rustls does. It also accepts a certificate that is its own authority, as `openssl req -x509`
-/// makes it, if exactly this one is in the file of authorities.
+/// Checks a server as rustls does, unless exactly its certificate is in the file of authorities. Then it may be signed by
+/// anyone, be an authority itself, and have no `subjectAltName`. Its dates count, and so do its names if it has any.
 #[derive(Debug)]
 struct Verifier {
     usual: Arc<WebPkiServerVerifier>,
     given: Vec<CertificateDer<'static>>,
 }
 
-/// The error of webpki for a server certificate that has the rights of an authority. It comes after the check of the
-/// dates, and before the search for an issuer.
+/// The error of webpki for a server certificate that has the rights of an authority.
 const IS_AUTHORITY: &str = "CaUsedAsEndEntity";
 
 impl ServerCertVerifier for Verifier {
@@ -292,16 +291,16 @@ impl ServerCertVerifier for Verifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let usual = self.usual.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
-        match usual {
-            Err(rustls::Error::InvalidCertificate(CertificateError::Other(other)))
-                if other.0.to_string() == IS_AUTHORITY && self.given.iter().any(|given| given == end_entity) =>
-            {
-                verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
-                Ok(ServerCertVerified::assertion())
-            }
-            other => other,
+        let is_pinned = self.given.iter().any(|given| given == end_entity);
+        if !is_pinned || !Validity::of(end_entity).is_some_and(|valid| valid.has(now)) {
+            return self.usual.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
         }
+        match verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name) {
+            Err(rustls::Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))
+                if presented.is_empty() => {}
+            checked => checked?,
+        }
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -369,14 +368,16 @@ fn cause_of_invalid(invalid: &CertificateError) -> &'static str {
             "it is signed by no authority in --redis-ca-file, or without that by none that this system knows"
         }
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-            "make the certificate with the host of the URL as its subjectAltName"
+            "make the certificate with the host of the URL as its subjectAltName; one without any is accepted if \
+             --redis-ca-file has exactly this certificate"
         }
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
             "it is signed by a kind of key that is not supported, such as P-521: use P-256, P-384, RSA or Ed25519"
         }
         CertificateError::Other(other) if other.0.to_string() == IS_AUTHORITY => {
-            "it is its own authority, and taken only if --redis-ca-file has exactly this certificate"
+            "it is marked as an authority (CA:TRUE): make it with CA:FALSE, or put exactly this certificate into \
+             --redis-ca-file"
         }
         CertificateError::Other(other) if other.0.to_string() == "UnsupportedCertVersion" => {
             "it is of version 1: make it with extensions, such as a subjectAltName"

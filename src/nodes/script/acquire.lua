@@ -1,11 +1,12 @@
 -- acquire (rule 4). ARGV: owner, ttl, token, quarantine, run_id, n, list.
 local asked_ttl, asked_token = ARGV[2], ARGV[3]
+local asked_until = ('%.0f'):format(now + asked_ttl)
 if verdict then
   -- Another has the lock, or the node has no vote.
 elseif holder then
   -- Asked again: the expiry is renewed, for the vote counts from this ask; the token may only grow.
   redis.call('PEXPIRE', lock, asked_ttl)
-  redis.call('HSET', state, 'until', now + asked_ttl, 'ttl', asked_ttl)
+  redis.call('HSET', state, 'until', asked_until, 'ttl', asked_ttl)
   if asked_token - token > 0 then
     redis.call('HSET', state, 'token', asked_token)
     token = asked_token
@@ -21,8 +22,10 @@ elseif asked_token - token <= 0 then
 else
   -- The state comes first: where memory is full this fails, and nothing has changed.
   redis.call('HSET', state, 'token', asked_token, 'grant', asked_token, 'owner', OWNER,
-    'until', now + asked_ttl, 'ttl', asked_ttl, 'n', ARGV[6], 'list', ARGV[7], 'v', 1)
-  redis.call('SET', lock, OWNER, 'NX', 'PX', asked_ttl)
+    'until', asked_until, 'ttl', asked_ttl, 'n', ARGV[6], 'list', ARGV[7], 'v', '1')
+  if not redis.call('SET', lock, OWNER, 'NX', 'PX', asked_ttl) then
+    return redis.error_reply('REDLEADER NOTATOMIC the key was set while the script ran')
+  end
   last_owner, token, grant = OWNER, asked_token, asked_token
   verdict, owner, left, ttl = 'granted', OWNER, asked_ttl, asked_ttl
 end

@@ -5,7 +5,8 @@
 --
 -- The server does nothing else while a script runs, and Lua takes longer than the commands. So numbers stay the digits
 -- that they are stored as (arithmetic reads them), and there is no function that each run would make again.
-local lock, state = KEYS[1], KEYS[2]
+-- No command gets a Lua number: Redis 7.2.0 to 7.2.4 would store 1798200000000 as `1.7982e+12`.
+local lock, state, writes = KEYS[1], KEYS[2], WHAT ~= 'observe'
 
 -- Where scripts are replicated as such (`lua-replicate-commands no`, up to 6.2), nothing may be written after the clock
 -- was read, unless the effects are replicated instead. Later servers always do that; some services refuse to be asked.
@@ -38,6 +39,15 @@ local numbers = born .. ' ' .. grant .. ' ' .. token .. ' ' .. over .. ' ' .. tt
 if not numbers:find('^%d+ %d+ %d+ %d+ %d+ %d+$') or version ~= '1'
   or born + grant + token + over + ttl + till >= 9007199254740992 then
   local function is_whole(digits) return digits:find('^%d+$') and tonumber(digits) < 9007199254740992 end
+  -- Earlier releases have left times with an exponent on those servers. They are exact.
+  local function healed(field, stored)
+    local time = stored:find('^[%d.]+e%+%d+$') and tonumber(stored)
+    local digits = time and ('%.0f'):format(time)
+    if not digits or not is_whole(digits) or version ~= '1' then return stored end
+    if writes then redis.pcall('HSET', state, field, digits) end
+    return digits
+  end
+  born, till = healed('born', born), healed('until', till)
   for i, digits in ipairs({ token, over, ttl, till, version }) do
     -- To read it as 0 would let tokens go back, so it is for a person to mend.
     if not is_whole(digits) then
@@ -50,16 +60,16 @@ if not numbers:find('^%d+ %d+ %d+ %d+ %d+ %d+$') or version ~= '1'
 end
 
 -- Which run of the server this is (rule 2), and its clock in microseconds. TOLD is empty where a script may call INFO,
--- `*` if it is to ask for promotions too, and else what the client read on this connection: `[!]RUN_ID [PROMOTION]`,
+-- or `?` if that need not show promotions. Else it is what the client read on this connection: `[!]RUN_ID [PROMOTION]`,
 -- with `!` once the server behind the connection was seen to be that one.
 local run, time_us
--- The last promotion of the server: the replication id that it took then, or '-' if it was never a replica. Empty where
--- nobody asked. A server that is demoted and promoted again may have forgotten, and is another run to the lock.
-local promoted = ''
+-- The last promotion of the server: the replication id that it took then, or '-' for none. A server that no longer shows
+-- one, long after its last replica has left, keeps the recorded one.
+local promoted = known_promotion or '-'
 -- Where a script may not ask, the client asks before and afterwards; until both agreed once, the marker is read and not
 -- written.
 local may_mark = true
-if TOLD == '' or TOLD == '*' then
+if TOLD == '' or TOLD == '?' then
   -- Plain searches: a pattern takes ten times as long.
   local text = redis.pcall('INFO', 'server')
   local at = type(text) == 'string' and text:find('run_id:', 1, true)
@@ -68,17 +78,22 @@ if TOLD == '' or TOLD == '*' then
   -- The time when this script began. Servers before 6.2 do not say it here.
   at = text:find('server_time_usec:', at, true)
   time_us = at and text:sub(at + #'server_time_usec:', text:find('\r', at, true) - 1)
-  if TOLD == '*' then
-    text = redis.pcall('INFO', 'replication')
-    at = type(text) == 'string' and text:find('master_replid:', 1, true)
-    local id, id_before
-    if at then id, id_before = text:match('^master_replid:(%x+).-master_replid2:(%x+)', at) end
-    promoted = id and id_before:find('[^0]') and id or '-'
+  text = redis.pcall('INFO', 'replication')
+  if type(text) ~= 'string' then text = '' end
+  -- A replica may accept writes, and loses them with each full sync.
+  if not text:find('role:master', 1, true) and text:find('role:', 1, true) then
+    return redis.error_reply('READONLY its role is ' .. text:match('role:(%S*)'))
+  end
+  if not text:find('master_replid2:0000000000000000000000000000000000000000', 1, true) then
+    at = text:find('master_replid:', 1, true)
+    if not at and TOLD == '' then return redis.error_reply('REDLEADER NOREPLID INFO shows no master_replid') end
+    if at and text:find('master_replid2:0*[1-9a-f]', at) then promoted = text:match('^master_replid:(%x*)', at) end
   end
 else
-  local mark
-  mark, run, promoted = TOLD:match('^(!?)(%x+) ?([%x-]*)$')
+  local mark, shown
+  mark, run, shown = TOLD:match('^(!?)(%x+) ?(%x*)$')
   may_mark = mark == '!'
+  if shown ~= '' then promoted = shown end
 end
 if not time_us then
   local clock = redis.call('TIME')
@@ -88,29 +103,25 @@ local now = math.floor(time_us / 1000)
 
 -- Twelve digits that tell this run from others.
 local short_run = run:sub(1, 12)
-if promoted ~= '' then
-  local last = #promoted > 1 and promoted or known_promotion or '-'
-  if #last > 1 then short_run = run:sub(1, 6) .. last:sub(1, 6) end
-end
 
 if version ~= '1' and tonumber(version) > 1 then
   return 'newer 0 ' .. (last_owner and grant or '') .. ' 0 ' .. token .. ' ' .. over .. ' ' .. ttl .. ' ' .. time_us .. ' '
     .. short_run .. ' ' .. (last_owner or ''):sub(1, 512)
 end
 
--- Rule 2: whatever comes first after a start writes the marker, and the node has no vote until it has known the lock
--- for as long as a grant that it forgot can last. A marker from the future is what a clock step back leaves behind.
-local writes = WHAT ~= 'observe'
-local is_promoted = #promoted > 1 and known_promotion and known_promotion ~= promoted
-local is_marked = known_run == run and not is_promoted and born and born - now <= 0
+-- Rule 2: whatever comes first after a start or a promotion writes the marker, and the node has no vote until it has known
+-- the lock for as long as a grant that it forgot can last. A marker from the future is what a clock step back leaves behind.
+-- Earlier releases did not always record promotions, and a quarantine for an old one would depose their leader.
+local is_known = promoted == (known_promotion or '-') or not known_promotion and holder and holder == last_owner
+local is_marked = known_run == run and is_known and born and born - now <= 0
 if not is_marked then
   born = now
-  if writes and may_mark then redis.call('HSET', state, 'run', run, 'born', now, 'v', 1) end
-end
--- A server that forgets its promotions, long after the last replica has left, has not been promoted again.
-local is_news = promoted ~= '' and promoted ~= known_promotion and (#promoted > 1 or not known_promotion)
-if is_news and writes and may_mark then
-  redis.call('HSET', state, 'promoted', promoted)
+  if writes and may_mark then
+    redis.call('HSET', state, 'run', run, 'promoted', promoted, 'born', ('%.0f'):format(now), 'v', '1')
+  end
+elseif not known_promotion and writes then
+  -- In case that the promotion is recent, the lock is owed to its holder for a whole ttl: that outlasts a forgotten grant.
+  redis.pcall('HSET', state, 'promoted', promoted, 'until', promoted == '-' and till or ('%.0f'):format(now + ttl))
 end
 -- What is left of it. The answer says 1 while it lasts, or 2 if another run's marker had to stay.
 local quarantine, quarantined = math.max(0, born + QUARANTINE - now), 0
@@ -141,7 +152,7 @@ if verdict == HELD then
     left = tonumber(ttl)
     if writes then
       if holder then redis.call('PEXPIRE', lock, ttl) end
-      redis.call('HSET', state, 'until', now + ttl)
+      redis.call('HSET', state, 'until', ('%.0f'):format(now + ttl))
     end
   end
   -- Nobody can win this node's vote before both the key and the quarantine are over.

@@ -25,6 +25,7 @@ impl Core {
         }
         let (node, quarantine) = (reply.node, self.config.terms.timing.quarantine());
         let was_stepping = self.nodes[node].is_stepping(quarantine);
+        let answered = self.nodes[node].answered();
         let noted = self.nodes[node].note(reply, answer, step);
         let evidence = &mut self.nodes[node];
         evidence.no_expiry &= answer.left.is_none();
@@ -42,7 +43,12 @@ impl Core {
             self.report(Event::ClockStepped { node });
         }
         if noted != Observation::Older {
-            let has_forgotten = noted != Observation::Nothing || answer.quarantined && !was_quarantined;
+            let timing = &self.config.terms.timing;
+            let went_back = !is_damaged(answer) && self.nodes[node].note_progress(reply, answer, answered, timing);
+            if went_back && !answer.quarantined {
+                self.report(Event::NodeQuarantined { node, left: quarantine });
+            }
+            let has_forgotten = went_back || noted != Observation::Nothing || answer.quarantined && !was_quarantined;
             self.note_long_ttl(reply, answer, has_forgotten);
         }
         let newer = (answer.verdict == Verdict::Newer).then_some(Kind::NewerState);

@@ -13,7 +13,7 @@ use redleader_core::timing::{Timing, TimingConfig};
 use redleader_core::{Action as Told, Core, CoreConfig, Terms};
 
 use crate::clock::Clock;
-use crate::node::{NodeState, State as LockState, apply};
+use crate::node::{NEVER, NodeState, State as LockState, apply};
 use crate::plant::Plant;
 
 pub const CANDIDATES: usize = 2;
@@ -132,7 +132,8 @@ impl Case {
     pub fn begin(&self) -> World {
         let node = |number: usize| {
             let mut node = NodeState::new(RunId(number as u64 + 1));
-            node.state = LockState { run: Some(node.run), born: Some(1), ..LockState::default() };
+            node.state =
+                LockState { run: Some(node.run), promoted: Some(NEVER), born: Some(1), ..LockState::default() };
             node.planted = self.plant;
             Arc::new(node)
         };

@@ -192,8 +192,9 @@ impl World {
         let mut clocks: Vec<u64> = (0..self.servers.len()).map(|server| self.node_time(server)).collect();
         clocks.sort_unstable();
         // A clock is read a while before, and carried forward on another one; a server that was down since may have set it.
-        let latest =
-            clocks[clocks.len() - 2] + micros(self.profile.longest()) / 4 + micros(self.profile.quarantine) / 5;
+        let latest = clocks[clocks.len().saturating_sub(2)]
+            + micros(self.profile.longest()) / 4
+            + micros(self.profile.quarantine) / 5;
         if token > latest.max(self.high_token + 16) && !self.profile.has_big_steps {
             self.fail(&format!("candidate {slot}: token {token} from one clock alone, others show {latest} at most"));
         }

@@ -51,6 +51,8 @@ pub enum Event {
     ServerUp(usize, u32),
     Thaw(usize),
     Accept(usize),
+    /// The server no longer shows this promotion.
+    BacklogExpires(usize, u32),
     Heal {
         slot: usize,
         server: usize,

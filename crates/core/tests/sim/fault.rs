@@ -47,9 +47,10 @@ enum Fault {
     StepAllBack,
     Readdress,
     Damage,
+    Demote,
 }
 
-const FAULTS: [Fault; 30] = [
+const FAULTS: [Fault; 31] = [
     Fault::Crash,
     Fault::Pause,
     Fault::Resign,
@@ -80,13 +81,14 @@ const FAULTS: [Fault; 30] = [
     Fault::Readdress,
     Fault::Damage,
     Fault::HandOver,
+    Fault::Demote,
 ];
 
 /// The faults of a world's flavour, as bits.
 pub fn usual(flavour: Flavour) -> u64 {
     use Fault::{
-        Crash, Cut, CutCandidate, DeleteLock, DeleteState, FailOver, FlushAll, HandOver, OutOfMemory, Pause, Rates,
-        Reset, Resign, RestartEmpty, RestartOlder, Shutdown, Snapshot, StepAllBack,
+        Crash, Cut, CutCandidate, DeleteLock, DeleteState, Demote, FailOver, FlushAll, HandOver, OutOfMemory, Pause,
+        Rates, Reset, Resign, RestartEmpty, RestartOlder, Shutdown, Snapshot, StepAllBack,
     };
     let chosen: &[Fault] = match flavour {
         Flavour::Everything => return u64::MAX,
@@ -106,6 +108,7 @@ pub fn usual(flavour: Flavour) -> u64 {
             RestartEmpty,
             RestartOlder,
             FailOver,
+            Demote,
             Snapshot,
             Rates,
             OutOfMemory,
@@ -138,6 +141,7 @@ impl Fault {
             Self::RestartEmpty => "restart empty",
             Self::RestartOlder => "restart from an older snapshot",
             Self::FailOver => "fail-over behind kept connections",
+            Self::Demote => "demoted, and promoted again",
             Self::Hang => "hang",
             Self::FlushAll => "flushall",
             Self::DeleteLock => "lock key deleted",
@@ -453,6 +457,7 @@ impl World {
             | Fault::RestartEmpty
             | Fault::RestartOlder
             | Fault::FailOver
+            | Fault::Demote
             | Fault::Hang
             | Fault::FlushAll
             | Fault::DeleteLock
@@ -493,6 +498,14 @@ impl World {
         match fault {
             Fault::Restart | Fault::RestartEmpty | Fault::RestartOlder => self.restart(fault, server),
             Fault::FailOver => self.fail_over(server),
+            Fault::Demote => {
+                // Its new primary is its own replica, which lagged.
+                there.forget(there.snapshot.clone());
+                there.state.is_replica = true;
+                self.has_lost_data = true;
+                let at = self.fate.pick(&[self.now, until]);
+                self.plan(at, Event::Accept(server));
+            }
             Fault::Hang if there.is_up => {
                 there.is_hung = true;
                 self.plan(until, Event::Thaw(server));
@@ -599,6 +612,19 @@ impl World {
         self.note(&format!("server {server}: a replica has taken its place, run {}", self.runs));
     }
 
+    /// A replica becomes a primary, and shows that for at least a quarantine.
+    pub fn promote(&mut self, server: usize) {
+        if !std::mem::take(&mut self.servers[server].state.is_replica) {
+            return;
+        }
+        self.runs += 1;
+        let promotion = u32::try_from(self.runs).expect("few");
+        self.servers[server].state.promotion = Some(promotion);
+        let shown = micros(self.profile.quarantine) * self.fate.between(1, 10);
+        self.plan(self.now + shown, Event::BacklogExpires(server, promotion));
+        self.note(&format!("server {server} is promoted"));
+    }
+
     /// The address leads to a copy that was made a while ago, in the midst of its run.
     fn bring_older_back(&mut self, server: usize) {
         let there = &mut self.servers[server];
@@ -656,6 +682,7 @@ impl World {
 
     /// Whatever it refused is over, and a person has removed what could not be read or was damaged.
     pub fn accept(&mut self, server: usize) {
+        self.promote(server);
         let there = &mut self.servers[server];
         there.state.refuses = None;
         // An older snapshot may have brought the damage back.

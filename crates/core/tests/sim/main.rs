@@ -26,6 +26,7 @@ mod fault;
 mod figures;
 mod node;
 mod others;
+mod past;
 mod plant;
 mod profile;
 mod run;

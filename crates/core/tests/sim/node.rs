@@ -6,10 +6,17 @@ use std::time::Duration;
 
 use super::plant::Plant;
 
+/// What a state records of a server that was not promoted.
+pub const NEVER: u32 = 0;
+
 /// One server's data, and what it refuses.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NodeState {
     pub run: RunId,
+    /// It is a replica that accepts writes.
+    pub is_replica: bool,
+    /// Its last promotion, for as long as it shows that.
+    pub promotion: Option<u32>,
     pub lock: Option<Lock>,
     pub state: State,
     /// Commands that need memory are refused, or all writes.
@@ -31,6 +38,8 @@ pub struct Lock {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct State {
     pub run: Option<RunId>,
+    /// The last promotion that a script saw, or [`NEVER`]. Earlier releases may have recorded neither.
+    pub promoted: Option<u32>,
     pub born: Option<u64>,
     pub token: Token,
     pub grant: Option<Token>,
@@ -45,7 +54,16 @@ pub struct State {
 
 impl NodeState {
     pub fn new(run: RunId) -> Self {
-        Self { run, lock: None, state: State::default(), refuses: None, may_mark: true, planted: None }
+        Self {
+            run,
+            is_replica: false,
+            promotion: None,
+            lock: None,
+            state: State::default(),
+            refuses: None,
+            may_mark: true,
+            planted: None,
+        }
     }
 
     /// The lock's owner at this node time, in milliseconds. Redis lets a key live through its last millisecond.
@@ -241,14 +259,30 @@ impl Run<'_> {
     }
 
     fn look_at_marker(&mut self, length: u64, writes: bool) -> Result<(), Kind> {
+        if self.node.is_replica && !self.has(Plant::ReplicaVotes) {
+            return Err(Kind::Readonly);
+        }
+        let recorded = self.node.state.promoted;
+        let kept = recorded.filter(|_| !self.has(Plant::ForgottenPromotionIsNew));
+        let promoted = self.node.promotion.or(kept).unwrap_or(NEVER);
+        let is_held = self.node.lock.as_ref().is_some_and(|lock| Some(&lock.owner) == self.node.state.owner.as_ref());
+        let is_known = promoted == recorded.unwrap_or(NEVER)
+            || recorded.is_none() && is_held && !self.has(Plant::UpgradeQuarantines)
+            || recorded == Some(NEVER) && self.has(Plant::FirstPromotionIsUnseen);
         let is_future_fine = self.has(Plant::FutureMarkerIsWaitedFor);
-        let is_same = self.node.state.run == Some(self.node.run);
+        let is_same = self.node.state.run == Some(self.node.run) && is_known;
         let known = self.node.state.born.filter(|born| is_same && (*born <= self.now || is_future_fine));
         let born = known.unwrap_or(self.now);
         if known.is_none() && writes && self.node.may_mark {
             self.may_grow()?;
             self.node.state.run = Some(self.node.run);
             self.node.state.born = Some(born);
+            self.node.state.promoted = Some(promoted);
+        } else if known.is_some() && recorded.is_none() && writes && self.may_grow().is_ok() {
+            self.node.state.promoted = Some(promoted);
+            if promoted != NEVER && !self.has(Plant::UpgradeOwesNothing) {
+                self.node.state.until = self.now + self.node.state.ttl;
+            }
         }
         self.quarantine = (born + length).saturating_sub(self.now);
         if self.has(Plant::NoQuarantine) {

@@ -20,6 +20,13 @@ pub enum Plant {
     ReleaseOfAnyOwner,
     ExtendOfAnyOwner,
     LeftToAnother,
+    ReplicaVotes,
+    FirstPromotionIsUnseen,
+    ForgottenPromotionIsNew,
+    UpgradeQuarantines,
+    UpgradeOwesNothing,
+    SmallerTokenCounts,
+    EarlyEndCounts,
     OwnQuarantine,
     LongTtlForAll,
     OneNodeEnds,
@@ -102,6 +109,17 @@ impl Plant {
         Self::MonotonicClock,
     ];
 
+    /// Those that show only when a running server has been through something: `past.rs`.
+    pub const OF_PASTS: [Self; 7] = [
+        Self::ReplicaVotes,
+        Self::FirstPromotionIsUnseen,
+        Self::ForgottenPromotionIsNew,
+        Self::UpgradeQuarantines,
+        Self::UpgradeOwesNothing,
+        Self::SmallerTokenCounts,
+        Self::EarlyEndCounts,
+    ];
+
     /// What is not promised.
     pub const LIMITS: [Self; 5] =
         [Self::StepForward, Self::RatesBeyond, Self::FrozenMachine, Self::OlderProcess, Self::RedsyncBeside];
@@ -121,11 +139,18 @@ impl Plant {
             | Self::UntilForgottenByStep
             | Self::ReleaseOfAnyOwner
             | Self::ExtendOfAnyOwner
+            | Self::ReplicaVotes
+            | Self::FirstPromotionIsUnseen
+            | Self::ForgottenPromotionIsNew
+            | Self::UpgradeQuarantines
+            | Self::UpgradeOwesNothing
             | Self::LeftToAnother => Place::Script,
             Self::OwnQuarantine
             | Self::LongTtlForAll
             | Self::OneNodeEnds
             | Self::DamagedToken
+            | Self::SmallerTokenCounts
+            | Self::EarlyEndCounts
             | Self::ExtendedInQuarantine
             | Self::RefilledInQuarantine
             | Self::TokenOfOneNode
@@ -185,6 +210,13 @@ impl Plant {
             Self::ReleaseOfAnyOwner => "release without owner check",
             Self::ExtendOfAnyOwner => "extend without owner check",
             Self::LeftToAnother => "a late release leaves a lock to a replica that a later leader holds",
+            Self::ReplicaVotes => "a replica that accepts writes votes",
+            Self::FirstPromotionIsUnseen => "promotions are watched only where there has been one",
+            Self::ForgottenPromotionIsNew => "a promotion that the server no longer shows is a new one",
+            Self::UpgradeQuarantines => "a held lock without a recorded promotion goes into quarantine",
+            Self::UpgradeOwesNothing => "a held lock without a recorded promotion is taken as it is",
+            Self::SmallerTokenCounts => "a node whose token went back votes",
+            Self::EarlyEndCounts => "a node whose key ended too early votes",
             Self::OtherLists => "lists ABC and ABD together",
             Self::ToldRunIsBelieved => "a run that was read when the connection was made is believed after a fail-over",
             Self::SilenceFailsAll => "what is in flight fails when one lock's timeout replaces the connection",
@@ -207,7 +239,9 @@ pub fn plant_core(plant: Plant) -> bool {
         use redleader_core::planted::{Bug, plant as plant_in_core};
         let name = format!("{plant:?}");
         let bug = Bug::ALL.iter().copied().find(|bug| plant.place() == Place::Core && format!("{bug:?}") == name);
-        plant_in_core(bug);
+        // A replica that doubts older data would hide most of what a missing quarantine of the nodes does.
+        let is_hidden = matches!(plant, Plant::NoQuarantine | Plant::ToldRunIsBelieved);
+        plant_in_core(bug.or(is_hidden.then_some(Bug::NoQuarantine)));
         bug.is_some()
     }
     #[cfg(not(redleader_planted))]

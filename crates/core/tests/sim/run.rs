@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::fault::{KINDS, names};
 use crate::figures::{figure, setting};
+use crate::past;
 use crate::plant::{Place, Plant, plant_core};
 use crate::rush::slow_rush;
 use crate::trace::Trace;
@@ -207,7 +208,7 @@ const PLANTED_FAILURES: usize = 2;
 #[test]
 #[cfg_attr(not(redleader_planted), ignore = "needs a core with planted bugs: make planted-bugs")]
 fn planted_bugs_are_found() {
-    print_found("planted bug", &Plant::ALL);
+    print_found("planted bug", &[&Plant::ALL[..], &Plant::OF_PASTS].concat());
 }
 
 /// The promise says what it takes for granted, and it is true that it has to.
@@ -233,6 +234,13 @@ fn print_found(what: &str, plants: &[Plant]) {
             && let Some(slow) = slow_rush()
         {
             println!("| {text} | {place} | I3 | at once | many want a free lock | {slow} |");
+            continue;
+        }
+        if Plant::OF_PASTS.contains(&plant) {
+            match (1..=PLANTED_SEEDS).find_map(|seed| past::failure(seed, Some(plant))) {
+                Some(how) => println!("| {text} | {place} | {} | at once | a server's past | {how} |", invariant(&how)),
+                None => missed.push(text),
+            }
             continue;
         }
         let range = Range { first: 1, seeds: PLANTED_SEEDS, seconds: None, failures: PLANTED_FAILURES };
@@ -321,6 +329,13 @@ fn histories_hold_the_promise() {
         );
     }
     sum.check_that_things_happened();
+}
+
+#[test]
+fn no_past_of_a_server_makes_two_leaders_or_deposes_one_needlessly() {
+    let failures: Vec<String> = (1..=seeds()).filter_map(|seed| past::failure(seed, None)).take(FAILURES).collect();
+    assert!(failures.is_empty(), "{failures:#?}");
+    figure("simulation", &format!("{} worlds with demoted, promoted and restored servers: 0 violations", seeds()));
 }
 
 #[test]

@@ -103,7 +103,7 @@ fn times(free: Free, candidates: usize, nodes: usize, trip: u64) -> Vec<u64> {
     times
 }
 
-fn elected(world: &World) -> u64 {
+pub fn elected(world: &World) -> u64 {
     world.counts.iter().filter(|((what, _), _)| *what == "elections").map(|(_, count)| count).sum()
 }
 

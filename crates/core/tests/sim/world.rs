@@ -298,6 +298,9 @@ impl World {
             Event::ServerUp(server, epoch) => self.server_up(server, epoch),
             Event::Thaw(server) => self.thaw(server),
             Event::Accept(server) => self.accept(server),
+            Event::BacklogExpires(server, promotion) => {
+                self.servers[server].state.promotion.take_if(|shown| *shown == promotion);
+            }
             Event::Heal { slot, server } => {
                 if !self.candidates[slot].is_sick {
                     self.links[slot][server].cut_up = false;
@@ -345,6 +348,7 @@ impl World {
             | Event::ServerUp(..)
             | Event::Thaw(_)
             | Event::Accept(_)
+            | Event::BacklogExpires(..)
             | Event::Heal { .. }
             | Event::Unblock(..)
             | Event::Discipline

@@ -1,4 +1,4 @@
-//! Reads the dates between which one of our certificates is valid.
+//! Reads the dates between which a certificate is valid.
 
 use tokio_rustls::rustls::pki_types::UnixTime;
 

@@ -7,7 +7,7 @@ use redleader_core::name::LockName;
 
 /// The words of the command. It adds rights, and removes none.
 pub(super) fn acl(user: &str, target: &Target, settings: &NodeSettings, facts: &Facts) -> Vec<String> {
-    const COMMANDS: [&str; 13] = [
+    const COMMANDS: [&str; 14] = [
         "eval",
         "evalsha",
         "info",
@@ -21,6 +21,7 @@ pub(super) fn acl(user: &str, target: &Target, settings: &NodeSettings, facts: &
         "hset",
         "publish",
         "subscribe",
+        "unsubscribe",
     ];
     let lock: &LockName = &target.lock;
     let no_info = Properties::default();

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use crate::clock::{Moment, millis};
 use crate::nodes::error::Failure;
+use crate::nodes::node::NodeSettings;
 use crate::nodes::node::probe::{Facts, Properties};
-use crate::nodes::node::{NodeSettings, hides_failover};
+use crate::nodes::node::usage::Usage;
 use crate::nodes::script::fingerprint;
 use crate::program::command::doctor::acl::acl;
 use crate::program::command::doctor::clock::Clock;
@@ -33,6 +34,7 @@ pub(super) fn check(target: &Target, nodes: &[ExaminedNode]) -> Vec<Finding> {
             Err(failure) => check.void(failure.kind, failure.text.clone()),
             Ok(facts) => check.check_facts(facts, node.may_subscribe),
         }
+        check.check_usage(&node.usage);
         if let Some(clock) = &node.clock {
             check.check_clock(clock);
         }
@@ -176,12 +178,8 @@ impl NodeCheck<'_> {
         if info.text("run_id").is_empty() {
             self.void(Kind::NoRunId, "INFO gives no run_id");
         }
-        if let Ok(may_ask) = facts.scripts {
-            let (shows_replid, has_replicas) =
-                (!info.text("master_replid").is_empty(), info.number("connected_slaves") > 0);
-            if !self.settings.url.may_fail_over_unseen && hides_failover(shows_replid, has_replicas, may_ask) {
-                self.void(Kind::UnseenFailover, "INFO shows no master_replid");
-            }
+        if facts.scripts.is_ok() && info.text("master_replid").is_empty() && !self.settings.url.may_fail_over_unseen {
+            self.void(Kind::UnseenFailover, "INFO shows no master_replid");
         }
         match &facts.cluster {
             Some(Ok(cluster)) if cluster.number("cluster_size") > 1 => {
@@ -210,6 +208,23 @@ impl NodeCheck<'_> {
         }
         if facts.scripts.as_ref().is_ok_and(|may_ask_info| !may_ask_info) && !info.text("run_id").is_empty() {
             self.add(Problem::ScriptInfo, "INFO is denied in scripts, but allowed outside of them");
+        }
+    }
+
+    fn check_usage(&mut self, usage: &Usage) {
+        if usage.has_swapped {
+            self.add(Problem::Swapdb, "SWAPDB has been used on it");
+        }
+        if let Some(database) = usage.other_database {
+            self.add(Problem::OtherDatabase, format!("a replica holds {} in database {database}", self.target.lock));
+        }
+        let quarantine = self.target.timing.quarantine();
+        if let Some(ttl) = usage.backlog_ttl.filter(|ttl| *ttl < quarantine) {
+            let (ttl, quarantine) = (Short(ttl), Short(quarantine));
+            self.add(
+                Problem::BacklogTtl,
+                format!("repl-backlog-ttl is {ttl}, less than the quarantine of {quarantine}"),
+            );
         }
     }
 
@@ -327,10 +342,11 @@ impl NodeCheck<'_> {
 fn quarantine_left(timing: &Timing, seen: &Answer, state: &Properties, facts: &Facts) -> Option<Duration> {
     let run = facts.info.as_ref().map(|info| info.text("run_id")).unwrap_or_default();
     let (born, now) = (state.number("born"), seen.time_us / 1000);
-    if state.text("run") != run || born == 0 || born > now {
+    let over = born.saturating_add(millis(timing.quarantine()));
+    // A marker whose time is over is from before a promotion.
+    if state.text("run") != run || !(born..over).contains(&now) {
         return None;
     }
-    let over = born + millis(timing.quarantine());
     // In tenths of a second, so that nodes whose quarantines end together share a finding.
     Some(Duration::from_millis(over.saturating_sub(now).div_ceil(100) * 100))
 }

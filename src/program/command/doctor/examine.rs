@@ -9,7 +9,8 @@ use tokio::task::JoinSet;
 use crate::clock::{BootTimer, now};
 use crate::nodes::error::Failure;
 use crate::nodes::node::NodeSettings;
-use crate::nodes::node::probe::{ClockLine, Facts, Reading, probe};
+use crate::nodes::node::probe::{ClockLine, Facts, Reading, probe, usage};
+use crate::nodes::node::usage::Usage;
 use crate::nodes::script::Scripts;
 use crate::program::command::doctor::clock::Clock;
 use crate::program::config::Target;
@@ -23,6 +24,13 @@ pub(super) struct ExaminedNode {
     pub(super) clock: Option<Clock>,
     /// Whether a replica can subscribe to releases there.
     pub(super) may_subscribe: bool,
+    pub(super) usage: Usage,
+}
+
+impl ExaminedNode {
+    fn failed(name: String, failure: Failure) -> Self {
+        Self { name, facts: Err(failure), clock: None, may_subscribe: true, usage: Usage::default() }
+    }
 }
 
 /// Examines all nodes at the same time, and returns them in the order given.
@@ -52,17 +60,19 @@ async fn examine(
     let name = settings.url.name();
     let (facts, mut line) = match probe(&settings, scripts, quarantine).await {
         Ok(probed) => probed,
-        Err(failure) => return Ok(ExaminedNode { name, facts: Err(failure), clock: None, may_subscribe: true }),
+        Err(failure) => return Ok(ExaminedNode::failed(name, failure)),
     };
     // A connection that breaks during the measurement counts as no connection.
     let readings = match read_clock(&mut line, measure).await? {
         Ok(readings) => readings,
-        Err(failure) => return Ok(ExaminedNode { name, facts: Err(failure), clock: None, may_subscribe: true }),
+        Err(failure) => return Ok(ExaminedNode::failed(name, failure)),
     };
     let clock = Clock::measure(&readings, step);
     Ok(match line.may_subscribe().await {
-        Ok(may_subscribe) => ExaminedNode { name, facts: Ok(facts), clock, may_subscribe },
-        Err(failure) => ExaminedNode { name, facts: Err(failure), clock, may_subscribe: true },
+        Ok(may_subscribe) => {
+            ExaminedNode { name, facts: Ok(facts), clock, may_subscribe, usage: usage(&settings, scripts).await }
+        }
+        Err(failure) => ExaminedNode { clock, ..ExaminedNode::failed(name, failure) },
     })
 }
 

@@ -89,6 +89,18 @@ problems! {
     Replicas "replicas" Warning
         "a replica that is promoted has no vote for one quarantine"
         "set min-replicas-to-write 1, or detach the replicas: a lock needs none";
+    /// The server may stop showing a promotion before any script has seen it.
+    BacklogTtl "backlog-ttl" Warning
+        "a promotion can go unnoticed, and then there can be two leaders"
+        "set repl-backlog-ttl to 0, or to at least the quarantine";
+    /// Databases were swapped.
+    Swapdb "swapdb" Warning
+        "if an older copy of the lock's database comes back, there can be two leaders"
+        "keep the lock in a database that is never swapped or restored";
+    /// A lock of this name is held in another database.
+    OtherDatabase "other-database" Warning
+        "each database has a lock and a leader of its own"
+        "use the same database in --redis on all replicas, or another --lock for another workload";
     /// The clock stepped.
     ClockStep "clock-step" Warning
         "the lock can expire too early or too late, so the node has no vote for one quarantine"
