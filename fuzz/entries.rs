@@ -198,7 +198,7 @@ fn check_refusal(error: &ConfigError) {
 pub struct HttpServer {
     addresses: [SocketAddr; 2],
     panics: Arc<AtomicUsize>,
-    _publisher: Publisher,
+    _publisher: Publisher<redleader_core::Core>,
 }
 
 const HTTP_THREAD: &str = "http-from-outside";

@@ -103,6 +103,13 @@ impl World {
             Past::Restored => self.pass(if is_handed_over { 7 } else { 10 }, 14),
             _ => self.pass(1, 12),
         }
+        if past == Past::Restored && is_handed_over {
+            // The standbys sleep through the key that they saw, so that only the token shows it.
+            for slot in (0..self.candidates.len()).filter(|slot| *slot != leader) {
+                self.pause(slot, micros(self.profile.longest()));
+            }
+            self.pass(8, 9);
+        }
         self.pause(leader, 2 * self.calm_bound());
         let servers = 0..quorum(self.servers.len());
         for server in &mut self.servers[servers.clone()] {
