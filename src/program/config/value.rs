@@ -127,6 +127,8 @@ pub(super) fn doubt_of_lock(name: &LockName) -> Option<&'static str> {
         Some("contains a backslash, which a shell, systemd and some env files treat as an escape such as `\\n`")
     } else if name.contains(|letter: char| letter != ' ' && is_unseen(letter)) {
         Some("contains invisible characters")
+    } else if !name.is_ascii() {
+        Some("contains characters outside of ASCII, so another name can look the same, as with dashes and accents")
     } else {
         None
     }
