@@ -16,7 +16,8 @@ use crate::wait::eventually;
 pub const ROWS: &[Row] = &[Row {
     name: "K9-network",
     shows: "with the network policy a release works, and nobody else reaches its nodes",
-    stage: Stage::Network,
+    // It keeps to the node that stays, and leaves rules for the packets of all pods behind: no stage may follow.
+    stage: Stage::Node,
     run: only_the_release,
 }];
 
