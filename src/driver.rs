@@ -36,7 +36,7 @@ use work::Work;
 #[derive(Debug)]
 struct Driver {
     /// Has the core, which makes the decisions, where others can see what it knows.
-    publisher: Publisher,
+    publisher: Publisher<Core>,
     /// Until when readers can have believed what was before its latest change.
     believed_until: Moment,
     /// How long each node may take to answer.

@@ -33,6 +33,7 @@ pub enum Change {
 
 /// The last [`KEPT`] changes.
 #[derive(Debug, Default)]
+#[doc(hidden)]
 pub struct History(Mutex<VecDeque<Past>>);
 
 impl History {

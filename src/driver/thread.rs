@@ -23,7 +23,7 @@ use redleader_core::{Core, CoreConfig, Terms};
 #[derive(Debug)]
 pub struct Election {
     /// Has the core, which makes the decisions.
-    publisher: Publisher,
+    publisher: Publisher<Core>,
     /// How to reach each node, in the core's order.
     nodes: Arc<[NodeSettings]>,
     /// Is told everything that is worth counting.

@@ -63,7 +63,7 @@ pub struct Watch {
 /// The driver's side.
 #[derive(Debug)]
 #[doc(hidden)]
-pub struct Publisher<V = Core>(Arc<Shared<V>>);
+pub struct Publisher<V = Leadership>(Arc<Shared<V>>);
 
 /// One allocation for each election: a process may have thousands.
 #[derive(Debug)]
@@ -252,6 +252,15 @@ impl<V: View> Publisher<V> {
     /// Records that the loop runs.
     pub fn tick(&self, now: Moment) {
         self.0.pulse.store(now.as_micros(), Ordering::Release);
+    }
+}
+
+impl Publisher {
+    /// Shows another value, and wakes the readers. Returns what [`Publisher::change`] returns.
+    pub fn publish(&self, leadership: Leadership) -> Moment {
+        let believed_until = self.change(|shown| *shown = leadership);
+        self.tell();
+        believed_until
     }
 }
 

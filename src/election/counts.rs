@@ -12,7 +12,7 @@ use crate::nodes::node::NodeSettings;
 
 /// Metrics that cannot be made.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MetricsError(String);
+pub struct MetricsError(pub(super) String);
 
 impl fmt::Display for MetricsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

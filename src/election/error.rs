@@ -62,3 +62,10 @@ impl From<NodesError> for ElectorError {
         }
     }
 }
+
+#[cfg(feature = "metrics")]
+impl From<prometheus::Error> for ElectorError {
+    fn from(error: prometheus::Error) -> Self {
+        Self::Metrics(MetricsError(error.to_string()))
+    }
+}

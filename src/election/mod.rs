@@ -32,8 +32,18 @@ mod work;
 
 #[doc(inline)]
 pub use crate::driver::watch;
+#[doc(inline)]
+pub use crate::driver::{ElectionError, history};
 pub use counts::MetricsError;
 pub use elector::{Elector, ElectorBuilder};
 pub use error::ElectorError;
 pub use identity::default_identity;
 pub use priority::Priority;
+#[doc(inline)]
+pub use redleader_core::{event, kind::Kind, leadership, reply::Token};
+
+/// Where 0.2.0 had [`ElectionError`].
+#[doc(hidden)]
+pub mod driver {
+    pub use crate::driver::ElectionError;
+}

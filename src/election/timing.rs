@@ -1,5 +1,7 @@
 //! The durations of an election, and what is wrong with them.
 
+use std::ops::Deref;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 #[doc(inline)]
@@ -65,5 +67,20 @@ impl From<Wish> for TimingConfig {
         config.handover_delay = wish.handover_delay;
         config.max_failed_extends = wish.max_failed_extends;
         config
+    }
+}
+
+/// Lets [`Timing::new`] take a `&Wish`. A generic parameter there would break calls that rely on its type.
+#[expect(deprecated, reason = "programs written for 0.2.0 keep compiling")]
+impl Deref for Wish {
+    type Target = TimingConfig;
+
+    /// A `Wish` has no room for the result, so each distinct one is kept until the process ends.
+    fn deref(&self) -> &TimingConfig {
+        static KEPT: Mutex<Vec<&TimingConfig>> = Mutex::new(Vec::new());
+        let config = TimingConfig::from(self.clone());
+        let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = kept.iter().copied().find(|known| **known == config);
+        known.unwrap_or_else(|| *kept.push_mut(Box::leak(Box::new(config))))
     }
 }

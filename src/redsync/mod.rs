@@ -66,6 +66,8 @@ use std::sync::Arc;
 
 #[doc(hidden)]
 pub use crate::nodes::{node, url};
+#[doc(inline)]
+pub use redleader_core::name;
 #[doc(hidden)]
 pub use redleader_core::reply;
 

@@ -1,5 +1,5 @@
 //! What was written against the last release works on this build. Both binaries are asked the same, side by side, so that
-//! what is compared comes from the last release itself and from no list.
+//! what is compared comes from the last release itself and from no list. `tests/run` repeats this with 0.2.0.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,14 +10,10 @@ use serde_json::Value as Json;
 
 use crate::support::{
     Certificates, Data, Flavour, Judge, LogLine, Port, Replica, ReplicaOptions, Server, ServerOptions, Servers,
-    TempDir, binary, eventually, figure, run,
+    TempDir, binary, eventually, figure, run, setting,
 };
 use crate::surfaces::{ask, commands, flags, sample, told_codes};
 use crate::version_skew::last_release;
-
-#[path = "../fixtures/written-for-0.2.0/mod.rs"]
-#[allow(dead_code, deprecated, reason = "they are compiled and not run, and old names keep working")]
-mod written_for_0_2_0;
 
 const SOON: Duration = Duration::from_secs(20);
 const PASSWORD: &str = "S3cr3t";
@@ -44,7 +40,14 @@ impl Both {
 
 /// Whether a sub-command takes these flags, shown in its help or not. Nothing is run: the help ends it.
 fn takes(binary: &Path, command: &str, flags: &[&str]) -> bool {
-    let switches = ["--kube-label", "--kube-condition", "--kube-events", "--kube-deletion-cost", "--watch"];
+    let switches = [
+        "--kube-label",
+        "--kube-condition",
+        "--kube-events",
+        "--kube-deletion-cost",
+        "--watch",
+        "--allow-unseen-failover",
+    ];
     let words = flags.iter().map(|flag| if switches.contains(flag) { (*flag).to_owned() } else { format!("{flag}=1") });
     let words: Vec<String> = words.collect();
     let words = words.iter().map(String::as_str);
@@ -128,6 +131,27 @@ fn every_exit_code_means_the_same() {
     assert!(untried.is_empty(), "no case ends with {untried:?}");
 }
 
+/// Flags that came with 0.3.0, in sets that go together.
+const ONE_RUN: [&str; 2] = [
+    "--priority low --allow-unseen-failover --wait-at-most 20s --if-held 9",
+    "--prefer-zone north --zone south --keep-for 1s --keep-after any",
+];
+
+#[test]
+fn a_job_with_the_flags_of_0_3_0_ends_the_same() {
+    let both = Both::find();
+    let server = Server::start(Flavour::Redis70, ServerOptions::new());
+    let has_them = |binary: &&PathBuf| **binary == both.this || flags(binary, "run").contains_key("--priority");
+    for binary in [&both.last, &both.this].into_iter().filter(has_them) {
+        for words in ONE_RUN {
+            let options = ReplicaOptions::new("job", "a", &[server.url()]).binary(binary.clone());
+            let options = options.args(["--ttl", "2s", "--node-timeout", "300ms"]).args(words.split(' '));
+            let job = options.child(["sh", "-c", "exit 7"]).start();
+            assert_eq!(job.wait_exit(SOON), 7, "{} {words}", binary.display());
+        }
+    }
+}
+
 /// Three nodes that ask for a password; the last one speaks TLS alone.
 fn nodes(certificates: &Certificates) -> Vec<Server> {
     let plain = || ServerOptions::new().password(PASSWORD);
@@ -204,6 +228,7 @@ impl Pair {
         let lines = self.all().into_iter().flat_map(Replica::log);
         let is_promised = |line: &LogLine| {
             line.text("target").starts_with("redleader::election")
+                || line.text("target").starts_with("redleader::driver")
                 || documented.contains(&format!("`{}`", line.message()))
         };
         for line in lines.filter(is_promised) {
@@ -214,17 +239,21 @@ impl Pair {
     }
 }
 
-/// The sources of the last release; none where the history does not have them.
-fn last_sources() -> Option<PathBuf> {
-    let output = run("tests/last-release", Command::new("tests/last-release"), SOON);
+/// The sources of a release; none where the history does not have them.
+fn sources_of(release: &Path) -> Option<PathBuf> {
+    setting("REDLEADER_LAST_BIN")?;
+    let mut command = Command::new("tests/last-release");
+    command.args(ask(release, &["--version"]).stdout.split_whitespace().nth(1));
+    let output = run("tests/last-release", command, SOON);
     assert!([0, 77].contains(&output.code), "{output:?}");
     (output.code == 0).then(|| PathBuf::from(output.stdout.trim()))
 }
 
 /// The paths that the last release serves to everybody, out of its sources.
-fn routes() -> Vec<String> {
-    let Some(sources) = last_sources() else { return Vec::new() };
-    let source = std::fs::read_to_string(sources.join("src/http/mod.rs")).unwrap();
+fn routes(release: &Path) -> Vec<String> {
+    let Some(sources) = sources_of(release) else { return Vec::new() };
+    let read = |file: &str| std::fs::read_to_string(sources.join(file));
+    let source = read("src/program/http/mod.rs").or_else(|_| read("src/http/mod.rs")).unwrap();
     let after =
         source.split(".route(").skip(1).filter_map(|rest| rest.trim_start().strip_prefix('"')?.split('"').next());
     let routes: Vec<String> = after.map(str::to_owned).collect();
@@ -377,7 +406,11 @@ fn what_is_read_of_a_replica_is_as_it_was() {
         let lock = if side == "last" { "job-last" } else { "job-this" };
         let settings = settings(side, &files, &certificates, &urls[2]);
         let given = ["--lock", "--redis", "--identity", "--listen", "--control", "--log-format"];
-        let is_given = |flag: &str| given.contains(&flag) || settings.iter().any(|(name, _)| *name == flag);
+        let is_given = |flag: &str| {
+            given.contains(&flag)
+                || ONE_RUN.iter().any(|words| words.contains(flag))
+                || settings.iter().any(|(name, _)| *name == flag)
+        };
         let missing: Vec<&String> =
             known.keys().filter(|flag| !is_given(flag) && !flag.starts_with("--kube-")).collect();
         assert!(missing.is_empty(), "no value is tried for {missing:?}");
@@ -404,7 +437,7 @@ fn what_is_read_of_a_replica_is_as_it_was() {
             replica.wait_for_message("node has no vote", 1, SOON);
         }
     }
-    let routes = routes();
+    let routes = routes(&both.last);
     eventually("what is read is as it was", SOON, || {
         let [last, this] = [&pairs[0], &pairs[1]].map(|pair| Read::of(pair, &routes));
         this.keeps(&last).then_some(())
@@ -489,21 +522,4 @@ fn what_one_build_leaves_on_the_nodes_the_other_opens() {
         assert!(complaints.is_empty(), "{lock}: {complaints:?}");
         Judge::check_replicas([first, &second]).assert_clean(&format!("kept promises: {lock}"));
     }
-}
-
-/// The programs that are compiled here are those that were released.
-#[test]
-fn the_examples_of_the_last_release_are_compiled_as_they_were() {
-    let Some(sources) = last_sources() else { return };
-    let manifest: toml::Table = std::fs::read_to_string(sources.join("Cargo.toml")).unwrap().parse().unwrap();
-    let copies = format!("tests/fixtures/written-for-{}", manifest["package"]["version"].as_str().unwrap());
-    let mut count = 0;
-    for example in std::fs::read_dir(sources.join("examples")).unwrap().map(|entry| entry.unwrap().path()) {
-        let copy = Path::new(&copies).join(example.file_name().unwrap());
-        let released = std::fs::read_to_string(&example).unwrap();
-        let is_same = std::fs::read_to_string(&copy).is_ok_and(|copy| copy == released);
-        assert!(is_same, "{} is not as it was released: copy it from {}", copy.display(), example.display());
-        count += 1;
-    }
-    assert!(count >= 6, "{count} examples");
 }

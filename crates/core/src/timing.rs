@@ -322,6 +322,13 @@ impl Timing {
         self.margin_permille
     }
 
+    /// What 0.2.0 called [`Timing::extend_every`].
+    #[deprecated(since = "0.3.0", note = "use `extend_every`")]
+    #[must_use]
+    pub const fn renew(&self) -> Duration {
+        self.extend_every
+    }
+
     /// How often each node's lease is extended.
     #[must_use]
     pub const fn extend_every(&self) -> Duration {
