@@ -35,10 +35,8 @@ pub enum Stage {
     Api,
     /// Takes every processor for many minutes.
     Build,
-    /// Takes a node of the cluster, which does not come back.
+    /// Takes a node of the cluster for good, or leaves rules for the packets of all pods behind. It comes last.
     Node,
-    /// Leaves rules for the packets of all pods behind, which end with the cluster's network.
-    Network,
 }
 
 /// Ends a row that cannot be run, or not at this scale: how it can.
@@ -75,7 +73,7 @@ pub fn run(rows: Vec<Row>, words: &[String]) -> ExitCode {
     }
     let cluster = Cluster::up();
     let mut ends = Vec::new();
-    for stage in [Stage::Together, Stage::Admission, Stage::Api, Stage::Build, Stage::Node, Stage::Network] {
+    for stage in [Stage::Together, Stage::Admission, Stage::Api, Stage::Build, Stage::Node] {
         let queue = Mutex::new(selected.iter().filter(|row| row.stage == stage).rev().collect::<Vec<_>>());
         let results = Mutex::new(Vec::new());
         thread::scope(|scope| {

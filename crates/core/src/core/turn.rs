@@ -12,7 +12,7 @@ const TRIPS: u32 = 5;
 /// The rank behind all priorities.
 const LAST: u32 = 3;
 /// How much longer a replica that goes last waits, so that it does not overtake a slow one.
-const PATIENCE: Duration = Duration::from_millis(500);
+const PATIENCE: Duration = Duration::from_millis(250);
 
 /// When it is this replica's turn to ask for a free lock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -46,8 +46,8 @@ impl Turn {
     pub(super) fn note_free(&mut self, now: Moment, next_look: Duration, step: impl FnOnce() -> Duration) {
         if self.goes_last(now) {
             let next_look = if self.hears_releases { Duration::ZERO } else { next_look };
-            // Of several that have stepped aside, the latest waits longest.
-            let patience = if self.was_last_leader { PATIENCE * 2 } else { PATIENCE };
+            // Of several that have stepped aside, the latest waits longest. One without work comes after all of them.
+            let patience = PATIENCE * (1 + u32::from(self.was_last_leader) + 2 * u32::from(self.is_idle));
             self.comes_at.get_or_insert_with(|| now + next_look + step() * LAST + patience);
         } else if self.rank > 0 {
             self.comes_at.get_or_insert_with(|| now + step() * u32::from(self.rank));

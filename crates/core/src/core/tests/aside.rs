@@ -24,21 +24,21 @@ fn stepped_aside() -> Bench {
 fn assert_leads_soon_after(bench: &mut Bench, wait: Duration) {
     pass(bench, World::Empty, wait);
     assert!(!leads(bench));
-    pass(bench, World::Empty, ms(400));
+    pass(bench, World::Empty, ms(240));
     assert!(leads(bench));
     assert_eq!(bench.core.stand_back_at(bench.now), None);
 }
 
 #[test]
-fn it_leads_again_if_the_lock_stays_free_for_a_second() {
+fn it_leads_again_if_the_lock_stays_free() {
     let mut bench = stepped_aside();
     bench.core.handle_wake(bench.now);
-    assert_leads_soon_after(&mut bench, ms(1000));
+    assert_leads_soon_after(&mut bench, ms(500));
 }
 
 #[test]
 fn without_announcements_it_waits_for_the_next_look_of_the_others() {
-    assert_leads_soon_after(&mut stepped_aside(), ms(1600));
+    assert_leads_soon_after(&mut stepped_aside(), ms(1100));
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn it_goes_before_a_replica_that_has_stepped_aside_later() {
     let mut bench = stepped_aside();
     pass(&mut bench, World::Held, ms(200));
     bench.core.handle_wake(bench.now);
-    assert_leads_soon_after(&mut bench, ms(500));
+    assert_leads_soon_after(&mut bench, ms(250));
 }
 
 #[test]
@@ -54,6 +54,14 @@ fn a_standby_does_not_step_aside() {
     let mut bench = Bench::new(false);
     ask(&mut bench, &Request::StepAside { to: None });
     assert_leads_soon_after(&mut bench, Duration::ZERO);
+}
+
+#[test]
+fn an_idle_replica_goes_after_one_that_has_stepped_aside() {
+    let mut bench = Bench::new(false);
+    ask(&mut bench, &Request::Idle(true));
+    bench.core.handle_wake(bench.now);
+    assert_leads_soon_after(&mut bench, ms(750));
 }
 
 #[test]
