@@ -25,7 +25,8 @@
 //! differ by one node), while
 //! * the clocks of nodes and replicas run at rates that differ by less than the clock margin,
 //! * no node's wall clock is stepped forward while its vote counts,
-//! * no address is served by an older process or a second copy of a node's data, and
+//! * no address is served by an older process or a second copy of a node's data,
+//! * no running node gets older data, as by SWAPDB or a restore, and
 //! * no machine is frozen or copied together with its clock.
 //!
 //! Nodes may restart, lose their data and be flushed: a node that may have forgotten a grant has no vote for as long as

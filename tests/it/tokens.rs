@@ -178,7 +178,7 @@ impl Run {
     /// It may have lost its leadership a moment ago: that is an end, too.
     fn resign(&mut self, led: Led) {
         let output = self.candidates.replica(led.seat).command(&["resign", "--for", "0s"]);
-        assert!(output.code == 0 || output.stderr.contains("not leading"), "resign: {}", output.stderr);
+        assert!(output.code == 0 || output.stderr.contains("not leading"), "resign: {output:?}");
     }
 
     fn restart_and_resign(&mut self, led: Led, count: usize) {

@@ -220,7 +220,7 @@ fn held_by_rival(left: u64) -> impl Fn(&mut Answer) {
     move |answer| {
         answer.owner = Some(Owner::found(RIVAL));
         answer.owner_token = Some(5);
-        answer.token = 5;
+        answer.token = answer.token.max(5);
         answer.left = Some(ms(left));
     }
 }
