@@ -88,16 +88,18 @@ impl Shared {
         // A terminal with `stty tostop` stops a background process that writes to it, unless the thread blocks the
         // signal. This thread starts no process that could inherit the blocked signals.
         let _ = SigSet::all().thread_block();
-        // On a busy machine the election is more urgent than its log. On Linux this changes only this thread.
         // A filter of system calls may kill the process for the attempt.
-        if secure_computing_mode() != Ok(SecureComputingMode::Filter) {
-            let _ = setpriority_process(Some(gettid()), NICENESS);
-        }
+        let mut may_be_nice = secure_computing_mode() != Ok(SecureComputingMode::Filter);
         loop {
             match self.next_job() {
                 Job::Write(line) => {
                     if write_all(stderr, &line).is_err() {
                         DROPPED.fetch_add(1, Ordering::Relaxed);
+                    }
+                    // On a busy machine the election is more urgent than its log. The first line may be a command's error,
+                    // which must not miss the exit. On Linux this changes only this thread.
+                    if std::mem::take(&mut may_be_nice) {
+                        let _ = setpriority_process(Some(gettid()), NICENESS);
                     }
                 }
                 Job::Report(count) => report(count),
