@@ -144,7 +144,9 @@ fn c115_everything_hangs_and_the_shutdown_keeps_its_bound_as_root() {
     let settings = ["--ttl", "2s", "--node-timeout", "300ms", "--stop-timeout", "700ms", "--hook-timeout", "300ms"];
     // Two more nodes have host names, and the DNS server does not answer.
     let directory = TempDir::new();
-    let resolver = directory.write("resolv.conf", "nameserver 192.0.2.1\noptions timeout:30 attempts:5\n");
+    let silent = (1..255).find_map(|last| std::net::UdpSocket::bind(format!("127.0.115.{last}:53")).ok()).unwrap();
+    let address = silent.local_addr().unwrap().ip();
+    let resolver = directory.write("resolv.conf", &format!("nameserver {address}\noptions timeout:30 attempts:5\n"));
     let names = ["redis://node-4.example:6379", "redis://node-5.example:6379"].map(str::to_owned);
     let mount = format!("mount --bind {} /etc/resolv.conf && exec {} \"$@\"", resolver.display(), binary().display());
     let script = format!("#!/bin/sh\nexec unshare --mount sh -c '{mount}' redleader \"$@\"\n");
