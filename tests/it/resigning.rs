@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::support::{Judge, Replica, ReplicaOptions, Servers, boot_ms, eventually, figure};
+use crate::support::{Judge, Replica, ReplicaOptions, Servers, binary, boot_ms, eventually, figure};
+use crate::surfaces::ask;
 
 /// Less than the 30 s for which a replica stands back.
 const SOON: Duration = Duration::from_secs(20);
@@ -83,7 +84,7 @@ fn mended_every_page_of_a_replica_says_for_how_long_it_stands_back() {
     let page = replica.connect().unwrap().request("GET", "/", "Accept: text/html\r\n").unwrap();
     assert!(says(&page.body), "{}", page.body);
     let urls = servers.urls().join(",");
-    let waited = replica.command(&["wait", "--lock", "job", "--redis", &urls, "--ttl", "3s", "--timeout", "1ms"]);
+    let waited = ask(&binary(), &["wait", "--lock", "job", "--redis", &urls, "--ttl", "3s", "--timeout", "1ms"]);
     assert!(waited.stdout.contains("no replica takes it"), "{waited:?}");
     let status = replica.command(&["status", "--lock", "job", "--redis", &urls, "--ttl", "3s"]);
     assert!(says(&status.stdout) && status.stdout.contains("r0: standby"), "{status:?}");

@@ -277,11 +277,11 @@ mod tests {
             ("nightly job", ""),
             ("ns/app#1", ""),
             ("it's", ""),
-            ("it\u{2019}s", ""),
+            ("it\u{2019}s", "contains characters outside of ASCII"),
             ("5$", ""),
             ("a$1", ""),
             ("{job}", ""),
-            ("\u{5e97}\u{8217}", ""),
+            ("\u{5e97}\u{8217}", "contains characters outside of ASCII"),
         ] {
             let found = doubt_of_lock(&lock_name(name).unwrap()).unwrap_or_default();
             assert!(found.starts_with(doubt) && found.is_empty() == doubt.is_empty(), "{name:?}: {found}");

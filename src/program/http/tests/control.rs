@@ -101,8 +101,8 @@ async fn a_socket_file_is_private_replaced_when_stale_and_removed() {
     assert!(found.file_type().is_socket());
     assert_eq!(found.permissions().mode() & 0o777, 0o600);
     assert!(matches!(bind_control(&address), Err(BindError::InUse(_))));
-    let answer = post(&address, "/resign?for=5s", "").await;
-    assert_eq!((answer.status, answer.body.as_str()), (202, "not leading; not campaigning for 5s\n"));
+    let answer = post(&address, "/drain", "").await;
+    assert_eq!((answer.status, answer.body.as_str()), (202, "draining: not campaigning\n"));
     assert!(server.requests.try_recv().is_some());
     server.end().await;
     assert!(!path.exists());
