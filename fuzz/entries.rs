@@ -233,7 +233,7 @@ impl HttpServer {
         };
         let (publisher, watch) = channel(Core::new(setting, Moment::default()));
         let metrics = Metrics::new(&replica, &nodes).expect("a valid registry");
-        let reporter = Reporter::new(replica).expect("random numbers");
+        let reporter = Reporter::new(replica);
         let (requests, mut asked) = redleader::driver::requests::Requests::alone(8);
         let endpoints = Endpoints { watch, metrics, reporter, ttl, requests, routing: None };
         let listeners = [0, 1].map(|_| bind_tcp(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a free port"));

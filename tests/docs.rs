@@ -76,7 +76,7 @@ fn every_route_is_in_its_table() {
 #[test]
 fn every_field_of_the_json_is_in_the_table() {
     let (replica, leadership, now) = leader();
-    let report = Report::of(&Reporter::new(replica).unwrap(), &leadership, now);
+    let report = Report::of(&Reporter::new(replica), &leadership, now);
     let mut real = BTreeSet::new();
     collect_fields("", &serde_json::to_value(report).unwrap(), &mut real);
     let listed: BTreeSet<String> = first_cells(HTTP, "| field | meaning |").into_iter().collect();

@@ -27,7 +27,7 @@ pub(crate) fn run(directory: &Path) {
     let (_publisher, watch) = channel(leader());
     let replica = Replica::parse("job", "pod-1").unwrap();
     let metrics = Metrics::new(&replica, &NODES.map(str::to_owned)).unwrap();
-    let reporter = Reporter::new(replica).unwrap();
+    let reporter = Reporter::new(replica);
     let ttl = Duration::from_secs(8);
     let endpoints = Endpoints { watch, metrics, reporter, ttl, requests: Requests::alone(1).0, routing: None };
     let runtime = Builder::new_current_thread().enable_all().build().unwrap();

@@ -52,9 +52,6 @@ const HANG_LIMIT: Duration = Duration::from_secs(2);
 /// How long unfinished answers may take when HTTP ends.
 const HTTP_SHUTDOWN_LIMIT: Duration = Duration::from_secs(1);
 
-/// The exit code of a process that HUP has ended, as a shell reports it.
-const HUNG_UP: u8 = 129;
-
 /// Why `run` failed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
@@ -148,7 +145,7 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     };
     let (election, watch, requests) = Election::new(replica.clone(), nodes.clone(), rules, Arc::new(metrics.clone()))
         .map_err(|why| RunError::System("the election's thread", why))?;
-    let reporter = Reporter::new(replica.clone()).map_err(|why| RunError::System("the status page", why))?;
+    let reporter = Reporter::new(replica.clone());
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -346,7 +343,7 @@ async fn supervise(parts: Parts, mut signals: StopSignals, limit: Duration) -> R
     while serving.join_next().await.is_some() {}
     match ended {
         // HUP may have meant "reload", so a supervisor that restarts only after a failure has to see one.
-        Ok((Ok(()), 0)) if reason == "SIGHUP" => Ok(HUNG_UP),
+        Ok((Ok(()), 0)) if reason == "SIGHUP" => Ok(ExitCode::HungUp.code()),
         Ok((Ok(()), code)) => Ok(code),
         Ok((ended, _)) => Err(unexpected_end(ended)),
         Err(_) => Err(RunError::Part("the election or its work did not stop in time")),

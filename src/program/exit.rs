@@ -49,6 +49,8 @@ exit_codes! {
     NotExecutable 126 "CMD is not executable";
     /// CMD or a hook was not found.
     NotFound 127 "CMD was not found";
+    /// HUP has stopped the replica. A shell reports the same for a process that HUP has killed.
+    HungUp 129 "stopped by HUP";
 }
 
 impl ExitCode {

@@ -127,7 +127,8 @@ fn every_exit_code_means_the_same() {
     server.cont();
     assert_eq!(codes[1], codes[0], "this build beside the last release");
     let told = ["run", "status", "doctor", "wait"].map(|command| told_codes(&both.last, command)).concat();
-    let untried: Vec<i32> = told.into_iter().filter(|code| !codes[0].contains(code)).collect();
+    // `supervision::stops` has HUP, which did not end a wrapper of these releases.
+    let untried: Vec<i32> = told.into_iter().filter(|code| *code != 129 && !codes[0].contains(code)).collect();
     assert!(untried.is_empty(), "no case ends with {untried:?}");
 }
 

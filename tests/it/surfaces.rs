@@ -428,7 +428,7 @@ fn fields_of_json() {
 
 #[test]
 fn exit_codes() {
-    for (command, expected) in [("run", &[0, 64, 70, 75, 126, 127][..]), ("status", &[0, 1, 64, 70])] {
+    for (command, expected) in [("run", &[0, 64, 70, 75, 126, 127, 129][..]), ("status", &[0, 1, 64, 70])] {
         assert_eq!(told_codes(&binary(), command), expected, "{command}");
     }
     // 0, 1 and 64 are shown with what they are for; 70 is for what breaks. Without room for files either a part says so,

@@ -87,8 +87,8 @@ fn exit_codes() -> String {
 }
 
 fn exit_codes_of_run() -> String {
-    use ExitCode::{Failed, LeadershipLost, NotExecutable, NotFound, Refused, Success};
-    let own = ExitCode::help(&[Success, Refused, Failed, LeadershipLost, NotExecutable, NotFound]);
+    use ExitCode::{Failed, HungUp, LeadershipLost, NotExecutable, NotFound, Refused, Success};
+    let own = ExitCode::help(&[Success, Refused, Failed, LeadershipLost, NotExecutable, NotFound, HungUp]);
     format!("{own}\n  else CMD exited: its code, or 128 + n for signal n")
 }
 

@@ -1,7 +1,6 @@
 //! The report of a replica about itself and the lock, as JSON: for `/leader`, its stream, and the programs that read
 //! them.
 
-use std::io;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -26,15 +25,13 @@ pub struct Reporter {
 
 impl Reporter {
     /// The reporter for `replica` on this machine.
-    ///
-    /// # Errors
-    /// When the id of the boot cannot be read.
-    pub fn new(replica: Replica) -> io::Result<Self> {
+    #[must_use]
+    pub fn new(replica: Replica) -> Self {
         let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_else(|why| {
             warn!(reason = %why, "cannot read the id of this boot: bootId is empty in reports");
             String::new()
         });
-        Ok(Self { replica, boot_id: boot_id.trim().into() })
+        Self { replica, boot_id: boot_id.trim().into() }
     }
 
     /// Who reports.

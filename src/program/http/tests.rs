@@ -58,7 +58,7 @@ impl Server {
         let (requests, received) = Requests::alone(1);
         let replica = Replica::parse("job", "pod-1").unwrap();
         let metrics = Metrics::new(&replica, &["a:1", "b:1", "c:1"].map(str::to_owned)).unwrap();
-        let reporter = Reporter::new(replica).unwrap();
+        let reporter = Reporter::new(replica);
         let router = router(Endpoints { watch, metrics, reporter, ttl, requests, routing: None });
         let address = listener.local_addr();
         let (stop, stopped) = oneshot::channel::<()>();
