@@ -11,6 +11,8 @@
     reason = "a test may panic and print, and nothing here is anyone's API"
 )]
 
+#[path = "it/support/cargo.rs"]
+mod cargo;
 #[path = "released/signatures.rs"]
 mod signatures;
 #[path = "released/syntax.rs"]
@@ -79,14 +81,11 @@ fn the_examples_of_each_release_are_compiled_as_they_were() {
 /// What rustdoc lists of a release. Its dependencies are those that the lints have compiled.
 fn listed(sources: &Path, name: &str) -> serde_json::Value {
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap();
-    let mut cargo = Command::new(env!("CARGO"));
+    let mut cargo = cargo::cargo();
     cargo.args(["doc", "--no-deps", "--lib", "--example=elector", "--locked", "--target-dir"]).arg(target);
     // A setting of its own keeps the release apart from this build.
     cargo.arg("--config=profile.dev.package.redleader-core.debug=false").current_dir(sources);
     cargo.args(["--package=redleader", &format!("--package={}", name.replace('_', "-"))]);
-    // With what cargo has set for this test, build scripts would run again.
-    let is_of_test = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
-    cargo.env_clear().envs(std::env::vars().filter(|(name, _)| !is_of_test(name)));
     cargo.env("RUSTDOC", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/rustdoc-json"));
     assert!(cargo.status().unwrap().success());
     serde_json::from_str(&read_to_string(target.join(format!("doc/{name}.json"))).unwrap()).unwrap()

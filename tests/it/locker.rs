@@ -20,7 +20,7 @@ pub fn ms(millis: u64) -> Duration {
 pub fn example(name: &str) -> Command {
     static BUILT: OnceLock<()> = OnceLock::new();
     BUILT.get_or_init(|| {
-        let mut cargo = Command::new(env!("CARGO"));
+        let mut cargo = crate::support::cargo();
         cargo.current_dir(env!("CARGO_MANIFEST_DIR")).args(["build", "--quiet", "--examples"]);
         let output = run("cargo build --examples", cargo, ms(300_000));
         assert_eq!(output.code, 0, "{}", output.stderr);

@@ -6,6 +6,7 @@
 
 mod browser;
 mod certs;
+mod cargo;
 mod clock;
 mod fake;
 pub mod figures;
@@ -31,6 +32,7 @@ pub mod tunnel;
 pub mod wait;
 
 pub use browser::{Browser, Page, View};
+pub use cargo::cargo;
 pub use certs::Certificates;
 pub use clock::ShiftedClock;
 pub use fake::{Answer, Call, Fake};

@@ -1,0 +1,13 @@
+//! Cargo, started by a test.
+
+use std::process::Command;
+
+/// Without the variables that cargo has set for this test. The build script of `ring` watches them, so that with them
+/// everything above it would be compiled again.
+pub fn cargo() -> Command {
+    let names = std::env::vars_os().map(|(name, _)| name.to_string_lossy().into_owned());
+    let of_test = names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"));
+    let mut command = Command::new("env");
+    command.args(of_test.map(|name| format!("--unset={name}"))).arg(env!("CARGO"));
+    command
+}
