@@ -75,6 +75,8 @@ impl Cluster {
     /// A command that finds this cluster and its tools.
     pub fn command(&self, program: &str) -> Command {
         let mut command = Command::new(tool(&self.root, program));
+        // Short runs of Helm spend a quarter of their time on garbage otherwise.
+        command.env("GOGC", "400");
         command.env("KUBECACHEDIR", self.root.join("kubectl"));
         command.env("KUBECONFIG", self.root.join("admin.kubeconfig")).env("HELM_CACHE_HOME", self.root.join("helm"));
         command.env("HELM_CONFIG_HOME", self.root.join("helm")).env("HELM_DATA_HOME", self.root.join("helm"));
