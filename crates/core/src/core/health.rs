@@ -24,7 +24,7 @@ impl Core {
         }
         match &mut self.phase {
             Phase::Leading(leading) => leading.yields_at = None,
-            Phase::Waiting { look_at } => *look_at = (*look_at).min(now.max(self.eligibility.barred_until)),
+            Phase::Waiting { .. } => self.look_soon(now),
             Phase::Looking(_) | Phase::Asking(_) | Phase::Stopping => {}
         }
     }

@@ -305,10 +305,7 @@ impl Core {
                 let reason = stopping.reason;
                 self.end_leadership(now, reason);
             }
-            Phase::Waiting { look_at } => {
-                let look_at = (*look_at).min(now.max(self.eligibility.barred_until));
-                self.phase = Phase::Waiting { look_at };
-            }
+            Phase::Waiting { .. } => self.look_soon(now),
             Phase::Leading(_) | Phase::Looking(_) | Phase::Asking(_) | Phase::Stopping => {}
         }
     }

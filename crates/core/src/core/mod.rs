@@ -220,9 +220,7 @@ impl Core {
             Request::StepAside { to } => self.step_aside(now, to.as_ref()),
             Request::Idle(is_idle) => {
                 self.eligibility.turn.set_idle(*is_idle);
-                if let Phase::Waiting { look_at } = &mut self.phase {
-                    *look_at = (*look_at).min(now.max(self.eligibility.barred_until));
-                }
+                self.look_soon(now);
             }
             Request::Drain => {
                 self.eligibility.draining = true;

@@ -35,6 +35,13 @@ impl Core {
             && self.draws.nonce.is_some()
     }
 
+    /// Cuts a standby's sleep short: it looks as soon as it is no longer barred.
+    pub(super) fn look_soon(&mut self, now: Moment) {
+        if let Phase::Waiting { look_at } = &mut self.phase {
+            *look_at = (*look_at).min(now.max(self.eligibility.barred_until));
+        }
+    }
+
     pub(super) fn start_look(&mut self, now: Moment) {
         let round = self.next_round();
         self.search.woken = false;
