@@ -11,8 +11,8 @@ global: {imageRegistry: ""}
 commonLabels: {}
 commonAnnotations: {}
 image: {repository: redleader, tag: "", digest: "", pullPolicy: ""}
-# Only the first port, and whether there is an image and a command, count here: your chart has the container.
-app: {image: "", command: [], port: null, ports: [], serviceAccountToken: false}
+# Only the first port, the resources, and whether there is an image and a command, count here: your chart has the container.
+app: {image: "", command: [], port: null, ports: [], resources: {}, serviceAccountToken: false}
 wrap: {enabled: false, onExit: "", onLost: "", stopSignal: "", onElected: "", onSteppedDown: "", hookTimeout: ""}
 preferZones: []
 appReady: {detect: true, check: "", every: "", failures: null, grace: ""}

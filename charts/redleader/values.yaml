@@ -6,14 +6,20 @@ mode: ""
 # The lock's name; by default `redleader:NAMESPACE/FULLNAME`, so that no two releases share one. It cannot change while
 # replicas run.
 lock: ""
-# The number of replicas. Two are enough for a quick hand-over; standbys cost little. null leaves it to an autoscaler.
+# The number of replicas. Two are enough for a quick hand-over; standbys cost little.
 replicas: 3
+# Leave the number of replicas to an autoscaler, as `replicas: null` does. An upgrade keeps the number that runs.
+autoscaled: false
+# Leave out the chart's own user and group ids, since OpenShift assigns them.
+openshift: false
 # Replaces the name that is made of release and chart.
 fullnameOverride: ""
 
 global:
   # A registry for all images that name none, such as `registry.example/mirror`.
   imageRegistry: ""
+  # Secrets to pull images with, besides `imagePullSecrets`: names, or as in a pod.
+  imagePullSecrets: []
 
 # Labels of every object and pod.
 commonLabels: {}
@@ -138,8 +144,9 @@ nodes:
   imagePullPolicy: ""
   # The server's program in that image.
   command: valkey-server
-  # A Secret with their password under the key `password` (letters, digits, `.`, `_`, `-`, `~`). By default the first
-  # install generates one, which needs access to the cluster: name your own for Argo CD and `helm template`.
+  # A Secret with their password under the key `password` (printable ASCII without spaces, quotes and backslashes; a last
+  # line end is dropped). By default the first install generates one, which needs access to the cluster: name your own
+  # for Argo CD and `helm template`.
   existingSecret: ""
   persistence:
     # Keep the nodes' data on volumes. Not needed: losing the data costs one quarantine, as any restart does.
@@ -152,7 +159,7 @@ nodes:
   resources:
     requests: {cpu: 20m, memory: 32Mi}
     limits: {memory: 128Mi}
-  # The pods' security context, with the user id of the official image. null omits it, as OpenShift needs.
+  # The pods' security context, with the user id of the official image. null omits it.
   podSecurityContext:
     runAsNonRoot: true
     runAsUser: 999
@@ -259,6 +266,8 @@ networkPolicy:
   enabled: false
   # Who may read metrics and `/leader` from outside of the pods, as `from` in a NetworkPolicy; empty allows everyone.
   from: []
+  # Who else may reach the chart's own nodes, such as other apps that share them, as `from` in a NetworkPolicy.
+  nodesFrom: []
 
 admissionPolicy:
   # Limit the pods' service account to changing its own pod's role, and a predecessor's. Creates cluster-wide objects,
@@ -281,7 +290,7 @@ monitoring:
     # The scrape interval.
     interval: 15s
   rules:
-    # Create a PrometheusRule from files/rules.yaml: alerts and recording rules.
+    # Create a PrometheusRule with the alerts and recording rules.
     enabled: false
     # Alerts and recording rules to leave out, by name.
     excludeRules: []
@@ -295,7 +304,8 @@ monitoring:
 
 wait:
   # Wait after each install and upgrade, with a hook, until a pod of the new revision leads and is Ready. Without
-  # `rbac.create`, or with identities that are not pod names, it waits for any leader.
+  # `rbac.create`, or with identities that are not pod names, it waits for any leader. An install also checks the
+  # namespace's quotas first.
   enabled: true
   # How long to wait at most: longer than a rollout takes. Helm's `--timeout` has to be longer still.
   timeout: 4m
@@ -326,7 +336,8 @@ listen: :9797
 logLevel: info
 # More variables for redleader, as in a pod.
 extraEnv: []
-# Resources of redleader's container. With `wrap.enabled`, those of the app apply.
+# Resources of redleader's container. With `wrap.enabled`, those of the app apply. Without a CPU limit here, they adapt to
+# an app that has one.
 resources:
   requests: {cpu: 10m, memory: 16Mi}
   limits: {memory: 32Mi}

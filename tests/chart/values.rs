@@ -90,8 +90,8 @@ impl Chart {
         let schema: Value = serde_json::from_str(&self.read("values.schema.json")).unwrap();
         let mut known = BTreeSet::new();
         walk(&schema, "", &mut known);
-        // What Helm itself puts into the values of every chart with a dependency.
-        known.retain(|path| path != "global" && path != "redleader-lib");
+        // What Helm itself puts into the values, and the condition of a parent, where a default would overrule its tags.
+        known.retain(|path| !["global", "redleader-lib", "redleader-files", "enabled"].contains(&path.as_str()));
         // `global` has values of other charts too, so that its list of keys is open.
         let global = schema["properties"]["global"]["properties"].as_object().into_iter().flatten();
         known.extend(global.map(|(key, _)| format!("global.{key}")));
@@ -112,7 +112,7 @@ impl Chart {
 /// The paths of the schema's values; what has no closed list of keys is one value.
 fn walk(schema: &Value, path: &str, known: &mut BTreeSet<String>) {
     let join = |key: &str| if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") };
-    let is_group = schema["additionalProperties"] == false && schema["type"] == "object";
+    let is_group = schema["additionalProperties"] == false && schema["required"].is_null();
     if let Some(properties) = schema["properties"].as_object().filter(|_| is_group) {
         for (key, inner) in properties {
             walk(inner, &join(key), known);

@@ -1,15 +1,16 @@
-{{/* What cannot work is refused here, with what to do. A chart of your own includes it once. */}}
-{{- define "redleader.checks" -}}
+{{/* Values that cannot work together are refused here, with what to do. A chart of your own includes it once. */}}
+{{- define "redleader.checks" -}}{{- include "redleader.values" . -}}
 {{- include "redleader.checkNodes" . -}}
 {{- include "redleader.checkApp" . -}}
 {{- include "redleader.checkLabels" . -}}
 {{- if include "redleader.onlyLeaderReady" . -}}
-{{- if (.Values.pdb).enabled -}}
+{{- if .Values.pdb.enabled -}}
 {{- fail (printf "pdb.enabled blocks every drain for ever in mode %s, where one pod is Ready and it is the one to be drained: leave it out, or use mode label" (include "redleader.mode" .)) -}}
 {{- end -}}
 {{- include "redleader.checkStrategy" . -}}
 {{- end -}}
-{{- include "redleader.checkTiming" . -}}
+{{- include "redleader.checkProgram" . -}}
+{{- $_ := include "redleader.terminationGracePeriodSeconds" . -}}
 {{- include "redleader.checkRunning" . -}}
 {{- end -}}
 
@@ -20,12 +21,8 @@
 {{- if and (not .Values.redis.addresses) (not (include "redleader.ownNodes" .)) -}}
 {{- fail "there are no nodes: list them in redis.addresses, or leave nodes.enabled unset for three of the chart's own" -}}
 {{- end -}}
-{{- range .Values.redis.addresses -}}
-{{- if regexMatch "^([A-Za-z+]+://)?[^/]*:[^/]*@" . -}}
-{{- fail "an entry of redis.addresses has a password in it, and every reader of the release would see it: put it in a Secret, name that in redis.existingSecret, and leave it out of the address" -}}
-{{- end -}}
-{{- end -}}
-{{- $names := splitList "," (include "redleader.list" .) -}}
+{{- $names := regexReplaceAll "/[0-9]+" (include "redleader.list" .) "" | splitList "," -}}
+{{- if gt (len $names) 15 }}{{ fail "redis.addresses has more than 15 nodes: three or five are enough" }}{{ end -}}
 {{- if ne (len $names) (len (uniq $names)) -}}
 {{- fail (printf "redis.addresses names a node twice (%s): a server has one vote" (join ", " $names)) -}}
 {{- end -}}
@@ -58,7 +55,7 @@
 {{- fail (printf "wrap.%s is about a command that redleader runs: it needs wrap.enabled" $key) -}}
 {{- end -}}
 {{- end -}}
-{{- if hasPrefix "exec:" ((.Values.appReady).check | default "") -}}
+{{- if hasPrefix "exec:" (.Values.appReady.check | default "") -}}
 {{- fail "appReady.check cannot be exec:… beside an app, because redleader's image has no other program: use http://127.0.0.1:PORT/PATH or file:PATH, or wrap.enabled" -}}
 {{- end -}}
 {{- end -}}
@@ -66,9 +63,6 @@
 {{- fail (printf "listen %s cannot be reached by the kubelet, whose probes come to the pod's address: use :%s" .Values.listen (include "redleader.port" .)) -}}
 {{- end -}}
 {{- $ours := include "redleader.port" . | int64 -}}
-{{- if or (lt $ours 1) (gt $ours 65535) -}}
-{{- fail (printf "listen %s has no usable port: choose one from 1 to 65535, such as :9797" .Values.listen) -}}
-{{- end -}}
 {{- $names := list "redleader" -}}{{- $taken := list (printf "%d/TCP" $ours) -}}
 {{- range include "redleader.ports" . | fromJsonArray -}}
 {{- $port := printf "%d/%s" (int64 .port) (.protocol | default "TCP") -}}
@@ -99,33 +93,45 @@
 {{- define "redleader.checkStrategy" -}}
 {{- with .Values.strategy -}}
 {{- $unavailable := (.rollingUpdate | default dict).maxUnavailable | toString -}}
-{{- if and (ne .type "Recreate") (ne $unavailable "100%") -}}
+{{- if and (ne (toString .type) "Recreate") (ne $unavailable "100%") -}}
 {{- fail (printf "strategy %s deadlocks in mode %s: a new pod is never Ready while the old one leads, so it is never taken away; use Recreate, or RollingUpdate with maxUnavailable 100%%, or mode label" (toJson .) (include "redleader.mode" $)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 
-{{/* What the program itself would refuse at its start, when the pods of before are gone. */}}
+{{/* What the program would refuse at its start, by the variables that it gets from all values. `?` is known only in the pod. */}}
+{{- define "redleader.checkProgram" -}}
+{{- $env := dict -}}{{- $variables := include "redleader.env" . | fromYamlArray -}}
+{{- range ternary .Values.app.env list .Values.wrap.enabled }}{{ $variables = append $variables . }}{{ end -}}
+{{- range $name, $value := .Values.settings }}{{ $variables = append $variables (dict "name" $name "value" $value) }}{{ end -}}
+{{- range $variables -}}
+{{- if hasPrefix "REDLEADER_" .name }}{{ $_ := set $env (trimPrefix "REDLEADER_" .name) (ternary "?" .value (or (hasKey . "valueFrom") (contains "$(" (get . "value")))) }}{{ end -}}
+{{- end -}}
+{{- $isPartial := and .Values.wrap.enabled .Values.app.envFrom -}}
+{{- range $name, $other := dict "REDIS_CERT_FILE" "REDIS_KEY_FILE" "REDIS_KEY_FILE" "REDIS_CERT_FILE" "IF_HELD" "WAIT_AT_MOST" -}}
+{{- if and (get $env $name) (not (get $env $other)) (not $isPartial) }}{{ fail (printf "REDLEADER_%s needs REDLEADER_%s: set both or neither" $name $other) }}{{ end -}}
+{{- end -}}
+{{- range $why, $isSo := dict
+  "REDLEADER_PRIORITY and preferZones (REDLEADER_PREFER_ZONE) both say who should lead: leave one out" (and $env.PRIORITY $env.PREFER_ZONE)
+  "preferZones (REDLEADER_PREFER_ZONE) has more than 16 zones: list only the best ones" (gt (get $env "PREFER_ZONE" | splitList "," | len) 16)
+  "REDLEADER_REDIS_PASSWORD is empty, or there is a file with the password too: leave it out, and use redis.existingSecret" (and (hasKey $env "REDIS_PASSWORD") (or $env.REDIS_PASSWORD_FILE (not $env.REDIS_PASSWORD)))
+  "REDLEADER_WAIT_AT_MOST and REDLEADER_KEEP_FOR are about a command that redleader runs: they need wrap.enabled" (and (or $env.WAIT_AT_MOST $env.KEEP_FOR) (not .Values.wrap.enabled))
+  "REDLEADER_KEEP_FOR needs wrap.onExit to be exit: leave one out" (and $env.KEEP_FOR (has $env.ON_EXIT (list "restart" "release")))
+  "REDLEADER_LISTEN is not where the probes come to: set the value listen instead" (and (not (get (.Values.settings | default dict) "REDLEADER_LISTEN")) (not (regexMatch (printf "[?]|:%s$" (include "redleader.port" .)) $env.LISTEN))) -}}
+{{- if $isSo }}{{ fail $why }}{{ end -}}
+{{- end -}}
+{{- if not (has "?" (pick $env "TTL" "CLOCK_MARGIN" "RENEW_EVERY" "NODE_TIMEOUT" "GRACE" "QUARANTINE" "APP_GRACE" | values)) }}{{ include "redleader.checkTiming" $env }}{{ end -}}
+{{- end -}}
+
 {{- define "redleader.checkTiming" -}}
-{{- $timing := include "redleader.timing" . | fromJson -}}
-{{- if or (lt (int64 $timing.ttl) 100) (gt (int64 $timing.ttl) 86400000) -}}
-{{- fail (printf "ttl %s is out of range: choose one from 100ms to 24h" .Values.ttl) -}}
+{{- $timing := include "redleader.timingOf" . | fromJson -}}
+{{- if ge (addf $timing.renew $timing.node $timing.node $timing.grace) $timing.validity -}}
+{{- fail (printf "ttl %s with clockMargin %s is valid for %.0f ms, and renewEvery, twice nodeTimeout and grace (%.0f + %.0f + %.0f ms) have to be less: lower grace or the others, or raise ttl" .TTL .CLOCK_MARGIN $timing.validity $timing.renew (mulf 2 $timing.node) $timing.grace) -}}
+{{- else if lt $timing.renew $timing.node -}}
+{{- fail (printf "renewEvery (%.0f ms) is less than nodeTimeout (%.0f ms): a node has to answer one round before the next; by default they are ttl/4 and ttl/20" $timing.renew $timing.node) -}}
+{{- else if lt $timing.quarantine $timing.covering -}}
+{{- fail (printf "quarantine %s is less than %.0fms, which is ttl x (1 + clockMargin): raise it, or leave it out" .QUARANTINE $timing.covering) -}}
+{{- else if and .APP_READY (lt (.APP_GRACE | default "1m" | include "redleader.milliseconds" | float64) $timing.ttl) -}}
+{{- fail (printf "appReady.grace (REDLEADER_APP_GRACE) is less than ttl %s, so that appReady.check could miss another leader: raise it" .TTL) -}}
 {{- end -}}
-{{- $margin := trimSuffix "%" .Values.clockMargin | float64 -}}
-{{- if or (le $margin 0.0) (gt $margin 50.0) -}}
-{{- fail (printf "clockMargin %s is out of range: choose one above 0%% and up to 50%%" .Values.clockMargin) -}}
-{{- end -}}
-{{- $grace := include "redleader.grace" . | include "redleader.milliseconds" | int64 | default (div (int64 $timing.ttl) 8) -}}
-{{- $needed := add (int64 $timing.renew) (mul 2 (int64 $timing.node)) $grace -}}
-{{- if ge $needed (int64 $timing.validity) -}}
-{{- fail (printf "ttl %s with clockMargin %s is valid for %d ms, and renewEvery, twice nodeTimeout and grace (%d + %d + %d ms) have to be less: lower grace or the others, or raise ttl" .Values.ttl .Values.clockMargin (int64 $timing.validity) (int64 $timing.renew) (mul 2 (int64 $timing.node)) $grace) -}}
-{{- end -}}
-{{- if lt (int64 $timing.renew) (int64 $timing.node) -}}
-{{- fail (printf "renewEvery (%d ms) is less than nodeTimeout (%d ms): a node has to answer one round before the next" (int64 $timing.renew) (int64 $timing.node)) -}}
-{{- end -}}
-{{- $least := include "redleader.covering" (dict "ttl" $timing.ttl "margin" $margin) | int64 -}}
-{{- if lt (int64 $timing.quarantine) $least -}}
-{{- fail (printf "quarantine %s is less than %dms, which is ttl x (1 + clockMargin): raise it, or leave it out" .Values.quarantine $least) -}}
-{{- end -}}
-{{- $_ := include "redleader.terminationGracePeriodSeconds" . -}}
 {{- end -}}

@@ -11,7 +11,7 @@ twice. (list VARIABLES…)
 {{- range $at, $variable := $all -}}
 {{- if eq (get $last (toString .name)) $at }}
 {{- if and (eq (len .) 2) (kindIs "string" .value) }}
-- name: {{ .name }}
+- name: {{ toYaml .name }}
   value: {{ .value | quote }}
 {{- else }}
 {{ toYaml (list .) }}
@@ -21,7 +21,7 @@ twice. (list VARIABLES…)
 {{- end -}}
 
 {{/* The environment of `redleader run`, with `extraEnv`. */}}
-{{- define "redleader.env" -}}
+{{- define "redleader.env" -}}{{- include "redleader.values" . -}}
 {{- include "redleader.mergedEnv" (list (include "redleader.ownEnv" . | fromYamlArray) .Values.extraEnv) | trim -}}
 {{- end -}}
 
@@ -33,25 +33,16 @@ twice. (list VARIABLES…)
 - name: POD_UID
   valueFrom: {fieldRef: {fieldPath: metadata.uid}}
 {{ include "redleader.nodesEnv" . }}
-{{- $app := .Values.appReady | default dict -}}
-{{- $wrap := .Values.wrap -}}
-{{- range $variable, $value := dict "RENEW_EVERY" .Values.renewEvery "GRACE" (include "redleader.grace" .) "HANDOVER_DELAY" (include "redleader.handoverDelay" .) "STOP_TIMEOUT" .Values.stopTimeout "LISTEN" (include "redleader.listen" .) "LOG_LEVEL" .Values.logLevel "APP_DETECT" .RedleaderDetect "APP_READY" $app.check "APP_READY_EVERY" $app.every "APP_READY_FAILURES" $app.failures "APP_GRACE" $app.grace "LEADERSHIP_FILE" .Values.leadershipFile }}
-{{- if $value }}
-- name: REDLEADER_{{ $variable }}
-  value: {{ $value | toString | quote }}
-{{- end }}
-{{- end }}
-{{- if $wrap.enabled }}
-{{- range $variable, $value := dict "ON_EXIT" $wrap.onExit "ON_LOST" $wrap.onLost "STOP_SIGNAL" $wrap.stopSignal "ON_ELECTED" $wrap.onElected "ON_STEPPED_DOWN" $wrap.onSteppedDown "HOOK_TIMEOUT" $wrap.hookTimeout }}
+{{- $app := .Values.appReady -}}
+{{- $wrap := ternary .Values.wrap dict .Values.wrap.enabled -}}
+{{- range $variable, $value := dict "RENEW_EVERY" .Values.renewEvery "GRACE" (include "redleader.grace" .) "HANDOVER_DELAY" (include "redleader.handoverDelay" .)
+  "STOP_TIMEOUT" .Values.stopTimeout "MAX_FAILED_EXTENDS" .Values.maxFailedExtends "LISTEN" (include "redleader.listen" .) "LOG_LEVEL" .Values.logLevel
+  "APP_DETECT" .RedleaderDetect "APP_READY" $app.check "APP_READY_EVERY" $app.every "APP_READY_FAILURES" $app.failures "APP_GRACE" $app.grace "LEADERSHIP_FILE" .Values.leadershipFile
+  "ON_EXIT" $wrap.onExit "ON_LOST" $wrap.onLost "STOP_SIGNAL" $wrap.stopSignal "ON_ELECTED" $wrap.onElected "ON_STEPPED_DOWN" $wrap.onSteppedDown "HOOK_TIMEOUT" $wrap.hookTimeout }}
 {{- if $value }}
 - name: REDLEADER_{{ $variable }}
   value: {{ $value | quote }}
 {{- end }}
-{{- end }}
-{{- end }}
-{{- with .Values.maxFailedExtends }}
-- name: REDLEADER_MAX_FAILED_EXTENDS
-  value: {{ int64 . | quote }}
 {{- end }}
 {{- with .Values.preferZones }}
 - name: REDLEADER_PREFER_ZONE
@@ -83,6 +74,6 @@ The app's ports, as a JSON array of `name`, `port`, `servicePort`, `protocol` an
 
 {{- define "redleader.containerPorts" -}}
 {{- range include "redleader.ports" . | fromJsonArray }}
-- {name: {{ .name }}, containerPort: {{ int64 .port }}, protocol: {{ .protocol | default "TCP" }}}
+- {name: {{ toYaml .name }}, containerPort: {{ int64 .port }}, protocol: {{ .protocol | default "TCP" }}}
 {{- end }}
 {{- end -}}

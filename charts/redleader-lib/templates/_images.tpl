@@ -14,19 +14,12 @@
 {{- $image -}}
 {{- end -}}
 
-{{/* Tags may be numbers: of 20161216, YAML makes a float, and a template "2.0161216e+07". */}}
-{{- define "redleader.tag" -}}
-{{- $tag := .Values.image.tag | default (include "redleader.version" .) -}}
-{{- if kindIs "float64" $tag }}{{ $tag = int64 $tag }}{{ end -}}
-{{- $tag -}}
-{{- end -}}
-
-{{- define "redleader.image" -}}
-{{- $image := printf "%s:%s" .Values.image.repository (include "redleader.tag" .) -}}
+{{- define "redleader.image" -}}{{- include "redleader.values" . -}}
+{{- $image := printf "%s:%s" .Values.image.repository (.Values.image.tag | default (include "redleader.version" .)) -}}
 {{- include "redleader.imageOf" (dict "context" . "image" $image "digest" .Values.image.digest) -}}
 {{- end -}}
 
 {{/* Whether the image is one of a release that lacks what these templates use. An older tag may be pinned for a while. */}}
 {{- define "redleader.isOlder" -}}
-{{- if and (not .Values.image.digest) (regexMatch "^v?0\\.[12]\\." (include "redleader.tag" .)) }}true{{ end -}}
+{{- if and (not .Values.image.digest) (regexMatch "^v?0\\.[12]\\." (toString .Values.image.tag)) }}true{{ end -}}
 {{- end -}}

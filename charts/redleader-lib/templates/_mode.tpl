@@ -1,7 +1,7 @@
 {{/* How requests find the leader. */}}
 
 {{/* The mode that is given, else that of the release as it runs, else `label`. */}}
-{{- define "redleader.mode" -}}
+{{- define "redleader.mode" -}}{{- include "redleader.values" . -}}
 {{- if .Values.mode -}}
 {{- .Values.mode -}}
 {{- else -}}
@@ -19,7 +19,7 @@ the rollout has replaced them, its standbys are Ready.
 {{- end -}}
 
 {{/* Whether requests are kept from standbys: a worker under the wrapper that takes none has no use for it. */}}
-{{- define "redleader.hasTraffic" -}}
+{{- define "redleader.hasTraffic" -}}{{- include "redleader.values" . -}}
 {{- if or (not .Values.wrap.enabled) .Values.app.port .Values.app.ports }}true{{ end -}}
 {{- end -}}
 

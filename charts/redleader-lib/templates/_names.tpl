@@ -14,7 +14,7 @@ What things are called. Every template of this library takes the context of a ch
 {{- end -}}
 
 {{/* Release and chart, as they are written. The lock's name is made of it. */}}
-{{- define "redleader.writtenName" -}}
+{{- define "redleader.writtenName" -}}{{- include "redleader.values" . -}}
 {{- $name := .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name)) -}}
 {{- include "redleader.short" $name -}}
 {{- end -}}
@@ -73,11 +73,11 @@ annotations: {{- . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
-{{- define "redleader.serviceAccountName" -}}
+{{- define "redleader.serviceAccountName" -}}{{- include "redleader.values" . -}}
 {{- .Values.serviceAccount.name | default (ternary (include "redleader.fullname" .) "default" .Values.serviceAccount.create) -}}
 {{- end -}}
 
 {{/* Namespace and name are in it, so that two applications never share a lock by default. */}}
-{{- define "redleader.lock" -}}
+{{- define "redleader.lock" -}}{{- include "redleader.values" . -}}
 {{- .Values.lock | default (printf "redleader:%s/%s" .Release.Namespace (include "redleader.writtenName" .)) -}}
 {{- end -}}

@@ -1,11 +1,10 @@
 {{/* Durations, as the program reads them: 500ms, 8s, 1m30s. */}}
 
 {{- define "redleader.milliseconds" -}}
-{{- $units := dict "ms" 1 "s" 1000 "m" 60000 "h" 3600000 -}}
+{{- $units := dict "ms" 1 "mil" 1 "s" 1000 "m" 60000 "h" 3600000 "d" 86400000 "w" 604800000 -}}
 {{- $total := 0 -}}
-{{- range regexFindAll "[0-9]+(ms|s|m|h)" . -1 -}}
-{{- $unit := regexFind "[a-z]+" . -}}
-{{- $total = add $total (mul (trimSuffix $unit . | int64) (get $units $unit | int64)) -}}
+{{- range regexFindAll "[0-9.]{1,15} *(ms|mil|[smhdw])" . -1 -}}
+{{- $total = add $total (mulf (regexFind "[0-9.]+" .) (regexFind "[a-z]+" . | get $units)) -}}
 {{- end -}}
 {{- $total -}}
 {{- end -}}
@@ -16,16 +15,20 @@
 {{- if mod $all 1000 }}{{ $all }}ms{{ else }}{{ div $all 1000 }}s{{ end -}}
 {{- end -}}
 
-{{/* All numbers in milliseconds, with the program's own defaults, as JSON. */}}
-{{- define "redleader.timing" -}}
-{{- $ttl := include "redleader.milliseconds" .Values.ttl | int64 -}}
-{{- $margin := trimSuffix "%" .Values.clockMargin | float64 -}}
-{{- $validity := mulf $ttl (subf 1.0 (divf $margin 100.0)) | int64 -}}
-{{- $renew := div $ttl 4 -}}{{- with .Values.renewEvery }}{{ $renew = include "redleader.milliseconds" . | int64 }}{{ end -}}
-{{- $node := div $ttl 20 -}}{{- with .Values.nodeTimeout }}{{ $node = include "redleader.milliseconds" . | int64 }}{{ end -}}
-{{- $quarantine := mulf $ttl (addf 1.0 (divf $margin 100.0)) | int64 -}}{{- with .Values.quarantine }}{{ $quarantine = include "redleader.milliseconds" . | int64 }}{{ end -}}
-{{- $stop := include "redleader.milliseconds" .Values.stopTimeout | int64 -}}
-{{- dict "ttl" $ttl "validity" $validity "renew" $renew "node" $node "quarantine" $quarantine "stop" $stop | toJson -}}
+{{/* All numbers in milliseconds, with the program's own defaults, as JSON. It takes variables without REDLEADER_. */}}
+{{- define "redleader.timingOf" -}}
+{{- $ttl := include "redleader.milliseconds" .TTL -}}
+{{- $margin := divf (mulf $ttl (trimSuffix "%" .CLOCK_MARGIN)) 100 -}}
+{{- $covering := ceil (addf $ttl $margin) -}}
+{{- $timing := dict "validity" (subf $ttl $margin) "renew" (divf $ttl 4) "node" (divf $ttl 20) "grace" (divf $ttl 8) "quarantine" $covering "covering" $covering -}}
+{{- range $key, $given := dict "ttl" .TTL "renew" .RENEW_EVERY "node" .NODE_TIMEOUT "grace" .GRACE "quarantine" .QUARANTINE "stop" .STOP_TIMEOUT -}}
+{{- with $given }}{{ $_ := set $timing $key (include "redleader.milliseconds" . | int64) }}{{ end -}}
+{{- end -}}
+{{- toJson $timing -}}
+{{- end -}}
+
+{{- define "redleader.timing" -}}{{- include "redleader.values" . -}}
+{{- with .Values }}{{ include "redleader.timingOf" (dict "TTL" .ttl "CLOCK_MARGIN" .clockMargin "RENEW_EVERY" .renewEvery "NODE_TIMEOUT" .nodeTimeout "QUARANTINE" .quarantine "STOP_TIMEOUT" .stopTimeout) }}{{ end -}}
 {{- end -}}
 
 {{/*

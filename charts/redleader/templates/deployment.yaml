@@ -1,11 +1,14 @@
+{{- include "redleader.values" . -}}
 {{- $selector := include "redleader.selectorLabels" . | fromYaml -}}
 {{- $annotations := include "redleader.overlay" (list .Values.deploymentAnnotations (include "redleader.listAnnotations" . | fromYaml)) | fromYaml -}}
+{{- $replicas := include "redleader.replicas" . -}}
+{{- if not $replicas }}{{ $_ := set $annotations "redleader.dev/autoscaled" "true" }}{{ end -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata: {{- include "redleader.metadata" (dict "context" . "name" (include "redleader.fullname" .) "annotations" $annotations) | nindent 2 }}
 spec:
-  {{- if not (kindIs "invalid" .Values.replicas) }}
-  replicas: {{ int64 .Values.replicas }}
+  {{- with $replicas }}
+  replicas: {{ . }}
   {{- end }}
   {{- with .Values.revisionHistoryLimit }}
   revisionHistoryLimit: {{ int64 . }}

@@ -1,0 +1,97 @@
+{{/*
+What each value may be, as YAML. `defaults` repeats values.yaml, which a template cannot read. A rule is about `values`, by
+their paths, and `variables`, without REDLEADER_. It has what its `form` has, and: a `pattern` for the whole text, one that is
+`never` in it, at most so many `bytes`, or `oneOf` some words; `must` ends the message. Text is trimmed unless `verbatim`,
+and loses all blanks if `compact`. A `map` has the keys that it `needs`. `references` checks variables with `$(…)` too.
+*/}}
+{{- define "redleader.valueRules" -}}
+{{- $label := `[a-z0-9]([-a-z0-9]*[a-z0-9])?` -}}
+{{- $port := `0*([1-9]\d{0,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5])` -}}
+{{- $ipv4 := `(B\.){3}B` | replace "B" `(25[0-5]|(2[0-4]|1\d|[1-9]?)\d)` -}}
+{{- $ipv6 := printf `\[((H:){7}H|(H(:H){0,6})?::((H:){0,6}(H|%s))?)\]` $ipv4 | replace "H" `[[:xdigit:]]{1,4}` -}}
+{{- $node := printf `(([\w.-]|\$\(POD_NAMESPACE\))+|%s)(:(%s)?)?(/\d{0,9})?` $ipv6 $port -}}
+{{- $user := `(([^\s,/?#@%]|%[[:xdigit:]]{2})*@)?` -}}
+{{- $socket := `(redis\+)?unix:///[^\s,?#]+(\?db=\d{1,9})?` -}}
+{{- $registry := printf `([[:alnum:]]+([.-]+[[:alnum:]]+)*|%s)(:\d+)?` $ipv6 -}}
+{{- $repository := printf `(%s/)?P(/P)*` $registry | replace "P" `[a-z0-9]+((\.|__?|-+)[a-z0-9]+)*` -}}
+{{- $command := `([^''"\\]|\\.|''[^'']*''|"([^"\\]|\\.)*"|(^|\s)#[^\n]*)+` -}}
+{{- $signals := "TERM, INT, QUIT, HUP, USR1, USR2, WINCH, PWR, KILL" -}}
+{{- $blank := `[\pZ\p{Cf}]` -}}
+defaults: {global: {}, openshift: false, image: {repository: redleader}, app: {}, wrap: {enabled: false}, appReady: {detect: true},
+  redis: {existingSecretKey: password, tls: {enabled: false}}, nodes: {count: 3}, publish: {}, pdb: {}, rbac: {create: true},
+  serviceAccount: {create: true}, ttl: 8s, clockMargin: 10%, stopTimeout: 10s, terminationGracePeriodSeconds: 30, listen: ":9797", logLevel: info}
+forms:
+  text: {must: be text and not a list or a map}
+  switch: {pattern: '(?i)true|false|on|off|yes|no|', must: be true or false}
+  number: {pattern: '\d{1,10}', from: 0, to: 4294967295, must: be a whole number from %d to %d}
+  duration: {pattern: '(\d{1,9}( *(ms|msec|millis)|(\.\d{1,3})? *(s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)) *)+', from: 1ms, to: 24h, must: 'be a duration from %s to %s, with units as in 500ms, 8s or 1m30s'}
+  name: {pattern: '({{ $label }}(\.{{ $label }})*)?', bytes: 253, must: 'be the name of a Kubernetes object: small letters and digits, with - or . between them'}
+  namespace: {pattern: '{{ $label }}', bytes: 63, must: 'be the name of a namespace: up to 63 small letters and digits, with - between them'}
+  label: {verbatim: true, pattern: '([[:alnum:]]([\w.-]*[[:alnum:]])?)?', bytes: 63, must: 'be the value of a label: up to 63 letters and digits, with - _ or . between them'}
+  image: {pattern: '{{ $repository }}(:\w[\w.-]{0,127})?(@sha256:[0-9a-f]{64})?', must: 'be an image, such as registry.example/team/app:1.2, with its path in small letters'}
+  digest: {pattern: 'sha256:[0-9a-f]{64}', must: 'be sha256: and 64 hexadecimal digits'}
+  pullPolicy: {oneOf: [Always, IfNotPresent, Never]}
+rules:
+- {map: true, values: [resources, securityContext, strategy.rollingUpdate, "volumeMounts[]", "rbac.rules[]"]}
+- {verbatim: true, values: ["extraEnv[].value", "app.env[].value", settings.*, "app.command[]", commonAnnotations.*, serviceAccount.annotations.*]}
+- {values: ["extraEnv[].name", "app.env[].name"], pattern: '[ -<>-~]+', must: 'be the name of a variable: what follows = belongs under value'}
+- {map: true, needs: [name], values: ["extraEnv[]", "app.env[]"]}
+- {form: label, values: [commonLabels.*, serviceAccount.labels.*]}
+- form: switch
+  values: [openshift, wrap.enabled, appReady.detect, app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, pdb.enabled,
+    publish.label, publish.condition, publish.events, publish.deletionCost, rbac.create, serviceAccount.create, allReplicasStopped]
+  variables: [ALLOW_UNSEEN_FAILOVER, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
+- {form: name, values: [redis.existingSecret, redis.tls.existingSecret, nodes.existingSecret, serviceAccount.name, workload.name, publish.lease], variables: [KUBE_LEASE]}
+- {values: [fullnameOverride], pattern: '[[:alnum:]][\w.-]*', must: 'be a name of letters, digits and -'}
+- {values: [global.imageRegistry], pattern: '{{ $registry }}(/[a-z0-9][a-z0-9._-]*)*/?', must: 'be a host with an optional path, such as registry.example/mirror, without https://'}
+- {values: [image.repository], pattern: '{{ $repository }}', must: 'be a repository in small letters, such as registry.example/redleader: a tag belongs in image.tag, and a digest in image.digest'}
+- {values: [image.tag], pattern: '\w[\w.-]{0,127}(@sha256:[0-9a-f]{64})?', must: 'be a tag of letters, digits and - _ . only: a digest belongs in image.digest'}
+- {values: [image.digest], form: digest}
+- {values: [image.pullPolicy], form: pullPolicy}
+- {values: [lock], never: '\$\(', must: 'not contain $(, which Kubernetes replaces in each pod, so that each could lead a lock of its own: write the name itself'}
+- {variables: [LOCK], references: true, never: '\$\(POD_', must: 'not refer to a variable of the pod, since each pod could lead a lock of its own: write the name itself'}
+- {values: [lock], variables: [LOCK], bytes: 512, never: '^$|\p{Cc}|^{{ $blank }}|{{ $blank }}$|^".*"$|^''.*''$', must: 'be one line of up to 512 bytes, without quotes or invisible characters around it'}
+- {values: [lock], variables: [LOCK], pattern: '[^{}]*(\{[^{}]+\}[^{}]*)?', never: ':redleader(:tagged)?$', must: 'have no braces but one {tag}, and not end in :redleader or :redleader:tagged'}
+- {values: ["redis.addresses[]"], never: '^([A-Za-z+]+://)?[^/]*:[^/]*@', must: 'not have a password in it, which every reader of the release would see: put it in a Secret, and name that in redis.existingSecret'}
+- {values: ["redis.addresses[]"], pattern: '(?i:rediss?://)?{{ $user }}{{ $node }}|{{ $socket }}', must: 'be one Redis node, as HOST:PORT, [IPV6]:PORT, or a URL with redis:// or rediss:// and without parameters'}
+- {variables: [REDIS], pattern: '(((?i:rediss?://){{ $user }}{{ $node }}|{{ $socket }}|#[^\n]*)(\s*,\s*|\s+|$))+', never: '^[^\n]*,$', must: 'be URLs with redis:// or rediss://, with commas between them'}
+- {values: [redis.username], variables: [REDIS_USERNAME], pattern: '[^\s\p{Cc}]+', must: be a name without white space}
+- {values: [redis.existingSecretKey], pattern: '\.?[\w-][\w.-]*', bytes: 253, must: 'be a key of a Secret: letters, digits and - _ .'}
+- {form: duration, from: 100ms, values: [ttl], variables: [TTL]}
+- {form: duration, values: [renewEvery, nodeTimeout, grace, connectTimeout, stopTimeout, wrap.hookTimeout], variables: [RENEW_EVERY, NODE_TIMEOUT, GRACE, CONNECT_TIMEOUT, STOP_TIMEOUT, HOOK_TIMEOUT]}
+- {form: duration, to: 7d, values: [quarantine], variables: [QUARANTINE]}
+- {form: duration, from: 0s, values: [handoverDelay, appReady.grace], variables: [HANDOVER_DELAY, APP_GRACE]}
+- {form: duration, from: 10ms, values: [appReady.every], variables: [APP_READY_EVERY]}
+- {form: duration, from: 0s, to: 31d, variables: [WAIT_AT_MOST, KEEP_FOR]}
+- {values: [clockMargin], variables: [CLOCK_MARGIN], compact: true, pattern: '0*([1-4]?\d(\.\d)?|50(\.0)?) *%', never: '^[0. ]*%', must: 'be above 0% and up to 50%, with at most one decimal, such as 12.5%'}
+- {form: number, values: [maxFailedExtends, terminationGracePeriodSeconds], variables: [MAX_FAILED_EXTENDS]}
+- {form: number, from: 1, values: [appReady.failures, nodes.count], variables: [APP_READY_FAILURES]}
+- {form: number, from: 1, to: 65535, values: [app.port, "app.ports[].port"]}
+- {form: number, to: 255, variables: [IF_HELD]}
+- {values: ["app.ports[].name"], pattern: '[a-z0-9]+(-[a-z0-9]+)*', never: '^[^a-z]*$', bytes: 15, must: 'be the name of a port: up to 15 small letters, digits and -, with at least one letter'}
+- {values: [listen], variables: [LISTEN], pattern: '({{ $ipv4 }}|{{ $ipv6 }})?:{{ $port }}', must: 'be :PORT or ADDRESS:PORT with a port from 1 to 65535, such as :9797'}
+- {variables: [CONTROL], pattern: 'off|@\S{1,107}|unix:(/[^/]|///)\S{0,105}|(127(\.\d+){3}|\[::1\]):{{ $port }}', must: 'be @NAME, unix:PATH, 127.0.0.1:PORT, or "off" in quotes'}
+- {variables: [KUBE_PROXY], pattern: '(http://([\w.-]+|{{ $ipv6 }})(:{{ $port }})?/?)?', must: 'be http://HOST:PORT'}
+- {variables: [APP_DETECT], pattern: 'on|off|true|false||{{ $port }}( *, *{{ $port }})*', must: 'be on, off, or ports such as 8080,8443'}
+- {values: [appReady.check], variables: [APP_READY], pattern: 'http://([\w.$()-]+|{{ $ipv6 }})(:({{ $port }}|\$\(\w+\)))?([/?][!-~]*)?|file:[^"''#\n]+|exec:{{ $command }}', must: 'be http://HOST:PORT/PATH, file:PATH or exec:COMMAND'}
+- {values: [wrap.onElected, wrap.onSteppedDown], variables: [ON_ELECTED, ON_STEPPED_DOWN], pattern: '{{ $command }}', never: '^#[^\n]*$', must: be a command in which each quote is closed}
+- {values: [leadershipFile], pattern: '(/[^/:\p{Cc}]+){2,}', never: '\s#|/\.\.?(/|$)|^/redleader/', must: 'be a file in a directory of its own, such as /run/leadership/leader.json'}
+- {variables: [LEADERSHIP_FILE, REDIS_FILE, REDIS_PASSWORD_FILE, REDIS_CA_FILE, REDIS_CERT_FILE, REDIS_KEY_FILE], never: '^$|^["'']|\s#|\n|[/.]$', must: be the path of a file}
+- {values: ["preferZones[]"], variables: [ZONE], pattern: '[\w.-]{0,63}', must: 'be the name of one zone: up to 63 letters, digits and - _ .'}
+- {variables: [PREFER_ZONE], pattern: '[\w.-]{1,63}( *, *[\w.-]{1,63})*', must: be names of zones with commas between them}
+- {variables: [IDENTITY], pattern: '[\w.-]+', bytes: 253, must: 'be a name of letters, digits and - _ .'}
+- {variables: [POD_NAME, POD_NAMESPACE, POD_UID], pattern: '[[:alnum:].-]+', bytes: 253, must: 'be a name of letters, digits and - .'}
+- {values: [wrap.stopSignal], variables: [STOP_SIGNAL], pattern: '(SIG)?({{ replace ", " "|" $signals }})', must: 'be one of {{ $signals }}'}
+- {values: [wrap.onLost], variables: [ON_LOST], pattern: 'stop|exit|signal=(SIG)?({{ replace ", " "|" $signals }})', must: 'be stop, exit, or signal= and one of {{ $signals }}'}
+- {values: [wrap.onExit], variables: [ON_EXIT], oneOf: [exit, restart, release]}
+- {values: [mode], oneOf: [label, readiness, gate]}
+- {values: [strategy.type], oneOf: [Recreate, RollingUpdate]}
+- {values: ["app.ports[].protocol"], oneOf: [TCP, UDP, SCTP]}
+- {values: [logLevel], variables: [LOG_LEVEL], oneOf: [error, warn, info, debug, trace]}
+- {variables: [LOG_FORMAT], oneOf: [auto, text, json]}
+- {variables: [PRIORITY], oneOf: [high, medium, low]}
+- {variables: [KEEP_AFTER], oneOf: [success, any]}
+- {variables: [STOP_TARGET], oneOf: [all, program]}
+- {values: [workload.kind], pattern: '[A-Z]\w+', must: 'be a kind, such as Deployment or StatefulSet'}
+- {map: true, needs: [name, port], values: ["app.ports[]"]}
+{{- end -}}

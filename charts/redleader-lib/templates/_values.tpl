@@ -1,0 +1,128 @@
+{{/*
+Replaces the values of a context by complete and checked ones, once; it renders nothing. Defaults and rules are those of
+_rules.tpl, and of the chart's file values.rules.yaml. No message repeats a value, which may be a password.
+*/}}
+{{- define "redleader.values" -}}
+{{- if not .RedleaderChecked -}}
+{{- $values := deepCopy (.Values | default dict) -}}
+{{- $table := include "redleader.valueRules" . | fromYaml -}}
+{{- $own := dict -}}{{- with .Files }}{{ $own = .Get "values.rules.yaml" | fromYaml }}{{ end -}}
+{{- $defaults := mergeOverwrite $table.defaults ($own.defaults | default dict) -}}
+{{- include "redleader.addDefaults" (dict "values" $values "defaults" $defaults "name" "") -}}
+{{- range $rule := concat $table.rules ($own.rules | default list) -}}
+{{- $_ := merge $rule (get $table.forms ($rule.form | default "text")) -}}
+{{- range $rule.values -}}
+{{- include "redleader.followPath" (dict "rule" $rule "in" $values "defaults" $defaults "path" (splitList "." .) "name" "") -}}
+{{- end -}}
+{{- end -}}
+{{- include "redleader.checkVariables" (dict "values" $values "rules" $table.rules) -}}
+{{- include "redleader.deriveValues" $values -}}
+{{- $_ := set . "Values" $values -}}{{- $_ := set . "RedleaderChecked" true -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Helm drops the defaults of what is null. They come back, except for maps that go to Kubernetes as they are. */}}
+{{- define "redleader.addDefaults" -}}
+{{- range $key, $default := omit .defaults "resources" "securityContext" "podSecurityContext" "labels" "podLabels" "podAnnotations" -}}
+{{- $value := index $.values $key -}}
+{{- if kindIs "invalid" $value -}}
+{{- $_ := set $.values $key (deepCopy $default) -}}
+{{- else if kindIs "map" $default -}}
+{{- if not (kindIs "map" $value) }}{{ fail (printf "%s%s must be a section, with its keys on the lines below it" $.name $key) }}{{ end -}}
+{{- include "redleader.addDefaults" (dict "values" $value "defaults" $default "name" (printf "%s%s." $.name $key)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Applies "rule" to all that "path" leads to from the map "in". `*` is each key of a map, and `KEY[]` each item of a list. */}}
+{{- define "redleader.followPath" -}}
+{{- $step := first .path -}}
+{{- range $key := ternary (keys .in | sortAlpha) (list (trimSuffix "[]" $step)) (eq $step "*") -}}
+{{- $value := index $.in $key -}}{{- $name := print $.name $key -}}{{- $default := get ($.defaults | default dict) $key -}}
+{{- if kindIs "invalid" $value -}}
+{{- $_ := unset $.in $key -}}
+{{- else if hasSuffix "[]" $step -}}
+{{- if and $value (not (kindIs "slice" $value)) }}{{ fail (printf "%s must be a list: begin each item with a dash, or write {a,b} after --set" $name) }}{{ end -}}
+{{- $items := list -}}
+{{- range $at, $item := $value | default list -}}
+{{- $box := dict (printf "[%d]" $at) $item -}}
+{{- include "redleader.followPath" (dict "rule" $.rule "in" $box "path" (prepend (rest $.path) "*") "name" $name) -}}
+{{- range $box }}{{ if or . $.rule.verbatim (kindIs "map" .) }}{{ $items = append $items . }}{{ end }}{{ end -}}
+{{- end -}}
+{{- $_ := set $.in $key $items -}}
+{{- else if or (rest $.path) $.rule.map -}}
+{{- if and $value (not (kindIs "map" $value)) }}{{ fail (printf "%s must be a map, with lines of the form KEY: VALUE" $name) }}{{ end -}}
+{{- range $.rule.needs }}{{ if and (not (rest $.path)) (not (get ($value | default dict) .)) }}{{ fail (printf "%s must have a %s" $name .) }}{{ end }}{{ end -}}
+{{- if and $value (rest $.path) }}{{ include "redleader.followPath" (dict "rule" $.rule "in" $value "defaults" $default "path" (rest $.path) "name" (print $name ".")) }}{{ end -}}
+{{- else if or $.rule.verbatim (trim (toString $value)) -}}
+{{- include "redleader.applyRule" (dict "rule" $.rule "in" $.in "key" $key "name" $name) -}}
+{{- else -}}
+{{- $_ := set $.in $key $default -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Replaces "key" of the map "in" by the form that program and Kubernetes accept, or refuses it under "name". */}}
+{{- define "redleader.applyRule" -}}
+{{- $rule := .rule -}}{{- $given := index .in .key -}}
+{{- $text := ternary (toString $given) (toJson $given) (kindIs "string" $given) -}}
+{{- if not $rule.verbatim }}{{ $text = trim $text }}{{ end -}}
+{{- $value := $text -}}{{- $must := $rule.must -}}
+{{- $isValid := and (not (has (kindOf $given) (list "map" "slice"))) (regexMatch (printf "^(?s:%s)$" ($rule.pattern | default ".*")) $text) -}}
+{{- if or (and $rule.never (regexMatch (toString $rule.never) $text)) (and $rule.bytes (gt (len $text) (int $rule.bytes))) }}{{ $isValid = false }}{{ end -}}
+{{- if $rule.oneOf -}}
+{{- range $rule.oneOf }}{{ if eq (lower .) (lower $text) }}{{ $value = . }}{{ end }}{{ end -}}
+{{- $isValid = has $value $rule.oneOf -}}{{- $must = printf "be one of %s" (join ", " $rule.oneOf) -}}
+{{- else if eq (toString $rule.form) "switch" -}}
+{{- $value = has (lower $text) (list "true" "on" "yes") -}}
+{{- else if eq (toString $rule.form) "number" -}}
+{{- $value = atoi $text -}}{{- $must = printf $must (int $rule.from) (int $rule.to) -}}
+{{- $isValid = and $isValid (ge $value (int $rule.from)) (le $value (int $rule.to)) -}}
+{{- else if eq (toString $rule.form) "duration" -}}
+{{- $millis := include "redleader.milliseconds" $text | int64 -}}{{- $must = printf $must $rule.from $rule.to -}}
+{{- $isValid = and $isValid (ge $millis (include "redleader.milliseconds" $rule.from | int64)) (le $millis (include "redleader.milliseconds" $rule.to | int64)) -}}
+{{- if not (regexMatch "^([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?$" $text) }}{{ $value = include "redleader.duration" $millis }}{{ end -}}
+{{- else if and $isValid $rule.compact -}}
+{{- $value = nospace $text -}}
+{{- else if and $isValid (not (or (kindIs "string" $given) (regexMatch "^-?[0-9]{1,15}$" $text) (and $rule.verbatim (kindIs "bool" $given)))) -}}
+{{- $isValid = false -}}{{- $must = "be in quotes: without them, YAML reads 1.10 as 1.1 and no as false" -}}
+{{- end -}}
+{{- if not $isValid }}{{ fail (printf "%s must %s" .name $must) }}{{ end -}}
+{{- $_ := set .in .key $value -}}
+{{- end -}}
+
+{{/* A variable of the program follows the same rules as the value for it. What refers to another one is known only in the pod. */}}
+{{- define "redleader.checkVariables" -}}
+{{- $places := list -}}
+{{- range $list, $variables := dict "extraEnv" .values.extraEnv "app.env" (ternary .values.app.env list .values.wrap.enabled) -}}
+{{- range $variables }}{{ if not .valueFrom }}{{ $places = append $places (dict "variable" .name "in" . "key" "value" "name" (printf "%s in %s" .name $list)) }}{{ end }}{{ end -}}
+{{- end -}}
+{{- range $name, $_ := .values.settings }}{{ $places = append $places (dict "variable" $name "in" $.values.settings "key" $name "name" (print "settings." $name)) }}{{ end -}}
+{{- range $place := $places -}}
+{{- range $rule := $.rules -}}
+{{- $text := get $place.in $place.key -}}
+{{- if and (hasPrefix "REDLEADER_" $place.variable) (has (trimPrefix "REDLEADER_" $place.variable) ($rule.variables | default list)) (or $rule.references (not (contains "$(" $text))) -}}
+{{- $_ := set $place.in $place.key $text -}}
+{{- include "redleader.applyRule" (set $place "rule" $rule) -}}
+{{- $_ := set $place.in $place.key (get $place.in $place.key | toString) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Values that stand for changes of others. */}}
+{{- define "redleader.deriveValues" -}}
+{{- if .autoscaled }}{{ $_ := unset . "replicas" }}{{ end -}}
+{{- range $context := ternary (list .securityContext .nodes.podSecurityContext) list .openshift | compact -}}
+{{- range list "runAsUser" "runAsGroup" "fsGroup" }}{{ if has (get $context . | int) (list 999 65532) }}{{ $_ := unset $context . }}{{ end }}{{ end -}}
+{{- end -}}
+{{- $secrets := list -}}
+{{- range $key, $given := dict "global.imagePullSecrets" .global.imagePullSecrets "imagePullSecrets" .imagePullSecrets -}}
+{{- range ternary $given (list $given) (kindIs "slice" $given) | compact -}}
+{{- $name := (ternary . (dict "name" .) (kindIs "map" .)).name -}}
+{{- if not (kindIs "string" $name) }}{{ fail (printf "%s must list names of Secrets, each as text or as name: TEXT" $key) }}{{ end -}}
+{{- $secrets = append $secrets (dict "name" (trim $name)) -}}
+{{- end -}}
+{{- end -}}
+{{- $_ := set . "imagePullSecrets" (uniq $secrets) -}}
+{{- end -}}
