@@ -14,3 +14,7 @@ icon: data:image/svg+xml;base64,PHN2ZyB4bWxucz0iaHR0cDovL3d3dy53My5vcmcvMjAwMC9z
 annotations:
   artifacthub.io/category: monitoring-logging
   artifacthub.io/license: Apache-2.0
+dependencies:
+  - name: redleader-lib
+    version: 0.3.0
+    repository: file://../redleader-lib

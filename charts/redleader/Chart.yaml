@@ -22,3 +22,6 @@ dependencies:
   - name: redleader-lib
     version: 0.3.0
     repository: file://../redleader-lib
+  - name: redleader-files
+    version: 0.3.0
+    repository: file://../redleader-monitoring/files

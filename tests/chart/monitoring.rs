@@ -40,14 +40,3 @@ fn the_thresholds_are_those_of_the_rules() {
     let seconds = default("rules.thresholds.missedHours").parse::<u32>().unwrap() * 3600;
     assert_eq!(rules.matches(&format!("> time() - {seconds}")).count(), 1);
 }
-
-/// Links keep the old places of the files, which users load and Helm packages.
-#[test]
-fn the_chart_redleader_has_the_same_files() {
-    for (link, file) in
-        [("files/rules.yaml", "files/rules.yaml"), ("templates/_monitoring.tpl", "templates/_files.tpl")]
-    {
-        let linked = std::fs::read_to_string(format!("charts/redleader/{link}")).unwrap();
-        assert_eq!(linked, CHART.read(file), "{link}");
-    }
-}

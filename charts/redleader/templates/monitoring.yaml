@@ -1,5 +1,4 @@
 {{- $name := include "redleader.fullname" . -}}
-{{- $labels := include "redleader.labels" . | fromYaml -}}
 {{- $port := include "redleader.port" . -}}
 {{- if and .Values.monitoring.podMonitor.enabled .Values.monitoring.serviceMonitor.enabled }}
 {{- fail "monitoring.podMonitor and monitoring.serviceMonitor would scrape every pod twice: enable one of them" }}
@@ -8,12 +7,7 @@
 {{- if .enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata:
-  {{- include "redleader-monitoring.metadata" (dict
-      "name" $name
-      "namespace" $.Release.Namespace
-      "labels" (list .labels $labels)
-      "annotations" (list $.Values.commonAnnotations)) | nindent 2 }}
+metadata: {{- include "redleader.metadata" (dict "context" $ "name" $name "labels" .labels) | nindent 2 }}
 spec:
   selector:
     matchLabels: {{- include "redleader.selectorLabels" $ | nindent 6 }}
@@ -27,12 +21,7 @@ spec:
 {{- $component := dict "app.kubernetes.io/component" "metrics" }}
 apiVersion: v1
 kind: Service
-metadata:
-  {{- include "redleader-monitoring.metadata" (dict
-      "name" (printf "%s-metrics" (include "redleader.hostName" $))
-      "namespace" $.Release.Namespace
-      "labels" (list $component $labels)
-      "annotations" (list $.Values.commonAnnotations)) | nindent 2 }}
+metadata: {{- include "redleader.metadata" (dict "context" $ "name" (printf "%s-metrics" (include "redleader.hostName" $)) "labels" $component) | nindent 2 }}
 spec:
   clusterIP: None
   # Standbys may not be Ready, and are scraped all the same.
@@ -43,12 +32,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  {{- include "redleader-monitoring.metadata" (dict
-      "name" $name
-      "namespace" $.Release.Namespace
-      "labels" (list .labels $labels)
-      "annotations" (list $.Values.commonAnnotations)) | nindent 2 }}
+metadata: {{- include "redleader.metadata" (dict "context" $ "name" $name "labels" .labels) | nindent 2 }}
 spec:
   selector:
     {{- /* All of them: two releases in one chart differ in the name only. */}}

@@ -1,0 +1,55 @@
+{{- define "redleader-monitoring.fullname" -}}
+{{- $name := .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name)) -}}
+{{- if gt (len $name) 52 -}}
+{{- printf "%s-%s" (trunc 43 $name | trimSuffix "-") (sha256sum $name | trunc 8) -}}
+{{- else -}}
+{{- $name | trimSuffix "-" -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Adds to a section what the library's templates take beside it: (dict "context" CONTEXT "section" SECTION) */}}
+{{- define "redleader-monitoring.complete" -}}
+{{- $release := set (deepCopy .context.Release) "Namespace" (.section.namespace | default .context.Release.Namespace) -}}
+{{- $_ := set .section "context" (set (omit .context "Release") "Release" $release) -}}
+{{- $_ := set .section "name" (include "redleader-monitoring.fullname" .context) -}}
+{{- $_ := set .section "clusterLabel" .context.Values.clusterLabel -}}
+{{- $_ := set .section "commonLabels" .context.Values.commonLabels -}}
+{{- $_ := set .section "labels" (include "redleader.overlay" (list .section.commonLabels .section.labels) | fromYaml) -}}
+{{- end -}}
+
+{{/* Refuses values of `rules` that would have no effect or silence an alert, which nobody would notice. */}}
+{{- define "redleader-monitoring.checkRules" -}}
+{{- $names := list -}}
+{{- $alerts := list -}}
+{{- $excluded := .exclude | default list -}}
+{{- range (fromYaml .file).groups -}}
+  {{- range $rule := .rules -}}
+    {{- $name := .alert | default .record -}}
+    {{- $names = append $names $name -}}
+    {{- with .alert }}{{ $alerts = append $alerts . }}{{ end -}}
+    {{- range $excluded -}}
+      {{- if and (has . (regexFindAll "\\w+:[\\w:]+" $rule.expr -1)) (not (has $name $excluded)) -}}
+        {{- fail (printf "rules.exclude: %s needs %s; leave out both or none" $name .) -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- range $excluded -}}
+  {{- if not (has . $names) -}}
+    {{- fail (printf "rules.exclude: there is no rule %s; the rules are %s" . (join ", " $names)) -}}
+  {{- end -}}
+{{- end -}}
+{{- range $key := list "severity" "for" -}}
+  {{- range $name, $_ := get $ $key | default dict -}}
+    {{- if not (has $name $alerts) -}}
+      {{- fail (printf "rules.%s: there is no alert %s; the alerts are %s" $key $name (join ", " $alerts)) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- $groupings := regexFindAll "by \\([^)]*\\)" .file -1 | join "" | replace "by (cluster" .clusterLabel -}}
+{{- range $label := regexFindAll "\\w+" $groupings -1 -}}
+  {{- if hasKey ($.additionalRuleLabels | default dict) $label -}}
+    {{- fail (printf "rules.additionalRuleLabels.%s: the rules tell alerts apart by this label, and Prometheus drops all alerts of a rule if two have the same labels; route by a label of your own, such as team, and name a cluster in externalLabels of Prometheus" $label) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}

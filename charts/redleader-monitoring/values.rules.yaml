@@ -1,0 +1,28 @@
+# Defaults and rules of the values that only this chart has. The others, and the format, are in the library's _rules.tpl.
+
+defaults:
+  clusterLabel: cluster
+  rules: {enabled: true}
+  dashboards: {enabled: true, labels: {grafana_dashboard: "1"}, folder: redleader, folderAnnotation: grafana_folder}
+
+rules:
+  - {form: name, values: [fullnameOverride]}
+  - {form: namespace, values: [rules.namespace, dashboards.namespace]}
+  - {form: label, values: [rules.labels.*, dashboards.labels.*, dashboards.operator.instanceSelector.*]}
+  - verbatim: true
+    values: [rules.annotations.*, rules.additionalRuleLabels.*, rules.additionalRuleAnnotations.*, dashboards.annotations.*,
+      dashboards.folder]
+  - {values: ["rules.exclude[]", rules.severity.*]}
+  - values: [dashboards.folderAnnotation]
+    verbatim: true
+    pattern: '(([[:alnum:].-]+/)?[[:alnum:]]([\w.-]{0,61}[[:alnum:]])?)?'
+    must: be the key of an annotation, such as grafana_folder
+  - values: [clusterLabel]
+    pattern: '[a-zA-Z_]\w*'
+    must: 'be the name of a label in Prometheus: letters, digits and _'
+  - values: [rules.for.*]
+    pattern: '(\d+w)?(\d+d)?(\d+h)?(\d+m)?(\d+s)?(\d+ms)?'
+    must: be a duration of Prometheus, such as 30m or 1h30m
+  - values: [rules.runbookUrl]
+    pattern: 'https?://[^\s]+'
+    must: be a URL that begins with http:// or https://

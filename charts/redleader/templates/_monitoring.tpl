@@ -1,1 +1,0 @@
-../../redleader-monitoring/templates/_files.tpl
