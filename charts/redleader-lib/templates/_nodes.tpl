@@ -1,6 +1,6 @@
 {{/* The nodes: the chart's own, or those that are given. */}}
 
-{{- define "redleader.ownNodes" -}}
+{{- define "redleader.ownNodes" -}}{{- include "redleader.values" . -}}
 {{- if kindIs "invalid" .Values.nodes.enabled -}}
 {{- if not .Values.redis.addresses }}true{{ end -}}
 {{- else if .Values.nodes.enabled -}}

@@ -4,12 +4,12 @@ environment, so that releases of every version have it.
 */}}
 
 {{/*
-What runs, as JSON: kind and name; mode; replicas; `contender`, see below; `before`, the list of nodes before that one;
-`rolls`, whether some pods may still have what was before; `selector`, the pods' labels; `ordered`, whether a StatefulSet
-starts one pod after the other; `others`, if several workloads could be the one. If nothing runs: {}.
-The cluster is asked once.
+What runs, as JSON: kind, name and uid; `stages`, see _rollback.tpl; mode; replicas; `contender`, see below; `before`, the
+list of nodes before that one; `rolls`, whether some pods may still have what was before; `selector`, the pods' labels;
+`ordered`, whether a StatefulSet starts one pod after the other; `others`, if several workloads could be the one.
+If nothing runs: {}. The cluster is asked once.
 */}}
-{{- define "redleader.running" -}}
+{{- define "redleader.running" -}}{{- include "redleader.values" . -}}
 {{- if not (hasKey . "RedleaderRunning") -}}
 {{- $found := include "redleader.findRunning" . | fromJson -}}
 {{- $facts := dict -}}
@@ -19,7 +19,7 @@ The cluster is asked once.
 {{- $facts = include "redleader.factsOf" (dict "workload" $found.workload "publish" .Values.publish) | fromJson -}}
 {{- $_ := set $facts "searched" $found.searched -}}
 {{- end -}}
-{{- $_ := set . "RedleaderRunning" (toJson $facts) -}}
+{{- $_ := set . "RedleaderRunning" (toJson $facts | replace "$(POD_NAMESPACE)" .Release.Namespace) -}}
 {{- end -}}
 {{- .RedleaderRunning -}}
 {{- end -}}
@@ -71,6 +71,8 @@ it is the workload of the release that runs redleader, and of several the one wi
 {{- $pod := $workload.spec.template.spec -}}
 {{- $mode := get $annotations "redleader.dev/mode" | default (include "redleader.modeOfPod" (dict "pod" $pod "publish" .publish)) -}}
 {{- $facts := dict "kind" ($workload.kind | default "Deployment") "name" $workload.metadata.name "mode" $mode -}}
+{{- $_ := set $facts "uid" $workload.metadata.uid -}}
+{{- $_ := set $facts "stages" (get $annotations "redleader.dev/stages" | splitList "," | compact) -}}
 {{- $_ := set $facts "replicas" $replicas -}}
 {{- $_ := set $facts "wanted" ($workload.spec.replicas | default 0 | int64) -}}
 {{- $_ := set $facts "contender" (include "redleader.contenderOfPod" $pod | fromJson) -}}
@@ -128,9 +130,8 @@ in milliseconds and per cent. What the cluster alone knows, such as a variable f
 {{- define "redleader.contenderOfPod" -}}
 {{- $env := list -}}
 {{- range concat (.initContainers | default list) (.containers | default list) -}}
-{{- $isOurs := false -}}
-{{- range .env }}{{ if eq .name "REDLEADER_LOCK" }}{{ $isOurs = true }}{{ end }}{{ end -}}
-{{- if $isOurs }}{{ $env = .env }}{{ end -}}
+{{- $all := .env -}}
+{{- range .env }}{{ if eq .name "REDLEADER_LOCK" }}{{ $env = $all }}{{ end }}{{ end -}}
 {{- end -}}
 {{- if $env }}{{ include "redleader.contender" $env }}{{ else }}{}{{ end -}}
 {{- end -}}

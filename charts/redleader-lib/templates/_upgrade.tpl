@@ -8,16 +8,25 @@ what runs (docs/protocol.md, rules 21 to 23).
 {{- if $running.others -}}
 {{- fail (printf "%s run redleader in this release, and none has the lock %s: say which one these values are for, in workload.kind and workload.name" (join ", " $running.others) (include "redleader.lock" .)) -}}
 {{- end -}}
+{{- $new := include "redleader.newContender" . | fromJson -}}
 {{- if $running.name -}}
 {{- if and $running.ordered (gt (int64 $running.wanted) 2) (include "redleader.onlyLeaderReady" .) -}}
 {{- fail (printf "StatefulSet %s starts a pod when the one before is Ready, and in mode %s only the leader is, so that no third pod ever starts: use mode label, or delete the StatefulSet with --cascade=orphan and create it with podManagementPolicy: Parallel" $running.name (include "redleader.mode" .)) -}}
 {{- end -}}
-{{- $new := include "redleader.env" . | fromYamlArray | include "redleader.contender" | fromJson -}}
 {{- if ne (toJson $new) (toJson $running.contender) -}}
 {{- include "redleader.checkContenders" (dict "context" . "running" $running "new" $new) -}}
 {{- end -}}
+{{- else if .Release.IsInstall -}}
+{{- $selector := include "redleader.selectorLabels" . | fromYaml -}}
+{{- range (include "redleader.podsOf" (dict "namespace" .Release.Namespace "selector" $selector) | fromJson).contenders -}}
+{{- with include "redleader.faultBetween" (dict "old" . "new" $new) -}}
+{{- fail (printf "%s: pods of an earlier release with this name are still there; wait until they are gone" (splitList "\n" . | first)) -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "redleader.newContender" -}}{{ include "redleader.env" . | fromYamlArray | include "redleader.contender" }}{{- end -}}
 
 {{/* What an upgrade has to say where it could not compare anything. For the notes of a chart. */}}
 {{- define "redleader.unchecked" -}}
@@ -61,7 +70,7 @@ does not count those that are ending, and each of them may lead until its app ha
 {{- if $isOurs -}}
 {{- $count = add1 $count -}}
 {{- if .metadata.deletionTimestamp }}{{ $ending = add1 $ending }}{{ end -}}
-{{- $contenders = append $contenders (include "redleader.contenderOfPod" .spec | fromJson) -}}
+{{- $contenders = append $contenders (include "redleader.contenderOfPod" .spec | replace "$(POD_NAMESPACE)" $.namespace | fromJson) -}}
 {{- end -}}
 {{- end -}}
 {{- dict "contenders" (uniq $contenders) "count" $count "ending" $ending | toJson -}}
@@ -113,6 +122,7 @@ unknown of one of them is not compared. (dict "old" CONTENDER "new" CONTENDER)
 {{- $runs := ($running.contender).list | default "" -}}
 {{- $before := ternary $running.before $runs (eq $runs $list) -}}
 redleader.dev/mode: {{ include "redleader.mode" . | quote }}
+redleader.dev/stages: {{ (include "redleader.stages" . | fromJson).last | join "," | quote }}
 redleader.dev/nodes: {{ $list | quote }}
 {{- with $before }}
 redleader.dev/nodes-before: {{ . | quote }}

@@ -13,6 +13,7 @@ app.kubernetes.io/component: errand
 {{/* The metadata of a hook; "isPod" adds a pod's, and "weight" is when it comes. */}}
 {{- define "redleader.hookMetadata" -}}
 {{- $hook := dict "helm.sh/hook" .hook "helm.sh/hook-weight" (.weight | default "0") "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
+{{- if not .weight }}{{ $_ := set $hook "helm.sh/hook-output-log-policy" "hook-failed" }}{{ end -}}
 {{- $pod := ternary (include "redleader.errandMetadata" .context | fromYaml) dict (.isPod | default false) -}}
 {{- $annotations := include "redleader.overlay" (list $pod.annotations $hook) | fromYaml -}}
 {{- include "redleader.metadata" (dict "context" .context "name" .name "labels" $pod.labels "annotations" $annotations) -}}
@@ -39,7 +40,25 @@ automountServiceAccountToken: false
 {{- ternary .name (include "redleader.serviceAccountName" .context) .context.Values.serviceAccount.create -}}
 {{- end -}}
 
-{{/* What every errand's pod has, but for its containers. */}}
+{{/* An errand's Job, up to its pod's containers; "seconds" is how long it may take. */}}
+{{- define "redleader.errandJob" -}}
+apiVersion: batch/v1
+kind: Job
+metadata: {{- include "redleader.hookMetadata" . | nindent 2 }}
+spec:
+  # Another pod replaces one that was evicted, but not one that has waited to the end.
+  backoffLimit: 2
+  podFailurePolicy:
+    rules: [{action: FailJob, onExitCodes: {operator: In, values: [1]}}]
+  activeDeadlineSeconds: {{ .seconds }}
+  # What has failed stays for a while to be looked at.
+  ttlSecondsAfterFinished: 600
+  template:
+    metadata: {{- include "redleader.errandMetadata" .context | nindent 6 }}
+    spec: {{- include "redleader.errandSpec" . | nindent 6 }}
+{{- end -}}
+
+{{/* What every errand's pod has, but for its containers. With "isApart" it does not ask the lock's nodes. */}}
 {{- define "redleader.errandSpec" -}}
 restartPolicy: Never
 {{- if .rules }}
@@ -47,18 +66,15 @@ serviceAccountName: {{ include "redleader.errandAccount" . | quote }}
 {{- end }}
 automountServiceAccountToken: false
 {{ include "redleader.podSettings" (dict "context" .context "values" .context.Values) }}
+{{- $volumes := empty .isApart | ternary (include "redleader.nodesVolumes" .context) "" }}
+{{- if .rules }}{{ $volumes = printf "%s\n%s" $volumes (include "redleader.tokenVolume" .context) }}{{ end }}
+{{- with trim $volumes }}
+volumes: {{- . | nindent 2 }}
+{{- end }}
 {{- /* What keeps replicas apart from each other would keep it from every host that has one. */}}
 {{- with (.context.Values.affinity).nodeAffinity }}
 affinity:
   nodeAffinity: {{- toYaml . | nindent 4 }}
-{{- end }}
-{{- end -}}
-
-{{/* The volumes of an errand; with "isApart" it does not ask the lock's nodes. */}}
-{{- define "redleader.errandVolumes" -}}
-{{- if not .isApart }}{{ include "redleader.nodesVolumes" .context }}{{ end -}}
-{{- if .rules }}
-{{ include "redleader.tokenVolume" .context }}
 {{- end }}
 {{- end -}}
 
@@ -67,7 +83,8 @@ affinity:
 name: {{ .name }}
 {{ include "redleader.imageLines" .context }}
 args: {{- toJson .args | nindent 2 }}
-env: {{- include "redleader.mergedEnv" (list (include "redleader.nodesEnv" .context | fromYamlArray) .context.Values.extraEnv) | trim | nindent 2 }}
+{{- $namespace := dict "name" "POD_NAMESPACE" "value" .context.Release.Namespace }}
+env: {{- include "redleader.mergedEnv" (list (list $namespace) (include "redleader.nodesEnv" .context | fromYamlArray) .context.Values.extraEnv) | trim | nindent 2 }}
 {{- $mounts := include "redleader.nodesMounts" .context -}}
 {{- if .errand.rules }}{{ $mounts = printf "%s\n%s" $mounts (include "redleader.tokenMount" .context) }}{{ end -}}
 {{- with trim $mounts }}

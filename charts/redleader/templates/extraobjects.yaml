@@ -1,3 +1,4 @@
+{{- include "redleader.values" . -}}
 {{- range .Values.extraObjects }}
 ---
 {{ include "redleader.evaluated" (dict "context" $ "value" .) }}

@@ -1,9 +1,8 @@
 {{- $running := include "redleader.running" . | fromJson -}}
-{{- $isEnabled := ne (toString (.Values.labelLeader).enabled) "false" -}}
 {{- $isLabel := and (eq (include "redleader.mode" .) "label") (ne (toString $running.mode) "label") (gt (len (include "redleader.ports" . | fromJsonArray)) 0) -}}
 {{- /* That policy keeps the pods' own account from giving another pod a role. */}}
 {{- $isKept := and .Values.admissionPolicy.enabled (not .Values.serviceAccount.create) -}}
-{{- if and $isEnabled $isLabel (not $isKept) (include "redleader.asksForWorkload" .) }}
+{{- if and .Values.labelLeader.enabled $isLabel (not $isKept) (include "redleader.asksForWorkload" .) }}
 {{- $errand := dict "context" . "name" (printf "%s-label" (include "redleader.fullname" .)) "hook" "pre-upgrade" "isApart" true -}}
 {{- $selector := list -}}
 {{- range $key, $value := include "redleader.selectorLabels" . | fromYaml }}{{ $selector = append $selector (printf "%s=%s" $key $value) }}{{ end }}
@@ -11,21 +10,10 @@
 ---
 # The Service is about to select the leader by its label, which pods of another mode do not have. So the leader of now gets
 # it, and keeps its requests until the rollout replaces it. Rendered without access to the cluster, it may find nothing to do.
-apiVersion: batch/v1
-kind: Job
-metadata: {{- include "redleader.hookMetadata" $errand | nindent 2 }}
-spec:
-  backoffLimit: 2
-  activeDeadlineSeconds: 180
-  ttlSecondsAfterFinished: 600
-  template:
-    metadata: {{- include "redleader.errandMetadata" . | nindent 6 }}
-    spec:
-      {{- include "redleader.errandSpec" $errand | nindent 6 }}
+{{ include "redleader.errandJob" (set $errand "seconds" 180) }}
       containers:
         - name: redleader
           {{- include "redleader.imageLines" . | nindent 10 }}
           args: {{- list "label-leader" "--selector" (join "," $selector) | toJson | nindent 12 }}
           volumeMounts: {{- include "redleader.tokenMount" . | nindent 12 }}
-      volumes: {{- include "redleader.errandVolumes" $errand | trim | nindent 8 }}
 {{- end }}

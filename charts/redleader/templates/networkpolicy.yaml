@@ -1,3 +1,4 @@
+{{- include "redleader.values" . -}}
 {{- if .Values.networkPolicy.enabled }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -35,5 +36,8 @@ spec:
             matchLabels: {{- include "redleader.selectorLabels" . | nindent 14 }}
         - podSelector:
             matchLabels: {{- include "redleader.errandLabels" . | nindent 14 }}
+        {{- with .Values.networkPolicy.nodesFrom }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
 {{- end }}
 {{- end }}

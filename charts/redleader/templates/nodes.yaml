@@ -18,9 +18,14 @@ data:
   # An independent node with one vote: no replication, and nothing is ever evicted. Configuration and password reach the
   # server by its standard input, so that neither is an argument, which others could read.
   start: |
+    # Like redleader, drop what an editor adds: one line end and a byte order mark.
+    line_end=$(printf '\n.')
+    PASSWORD=${PASSWORD%"${line_end%.}"}
+    PASSWORD=${PASSWORD%"$(printf '\r')"}
+    PASSWORD=${PASSWORD#"$(printf '\357\273\277')"}
     case "$PASSWORD" in
-    "" | *[!A-Za-z0-9._~-]*)
-        echo "the nodes' password may have letters, digits and . _ - ~ only, and at least one of them" >&2
+    "" | *[!!-~]* | *[\"\'\\]*)
+        echo "the password in the Secret {{ include "redleader.passwordSecret" . }} has to be one line of ASCII, without spaces, quotes and backslashes" >&2
         exit 64
         ;;
     esac
@@ -118,7 +123,7 @@ spec:
         {{- with .Values.nodes.persistence.storageClassName }}
         storageClassName: {{ . | quote }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.nodes.persistence.size }}}}
+        resources: {requests: {storage: {{ .Values.nodes.persistence.size | quote }}}}
   {{- end }}
 ---
 # A drain takes one node at a time.

@@ -1,3 +1,4 @@
+{{- include "redleader.values" . -}}
 {{- with include "redleader.ports" . | fromJsonArray }}
 # Requests reach the leader, and no other replica.
 apiVersion: v1
@@ -15,9 +16,9 @@ spec:
     {{- end }}
   ports:
     {{- range . }}
-    - name: {{ .name }}
+    - name: {{ .name | quote }}
       port: {{ .servicePort | default .port | int64 }}
-      targetPort: {{ .name }}
+      targetPort: {{ .name | quote }}
       protocol: {{ .protocol | default "TCP" }}
       {{- with .appProtocol }}
       appProtocol: {{ . | quote }}

@@ -1,3 +1,4 @@
+{{- include "redleader.values" . -}}
 {{- if and .Values.wait.enabled (or (kindIs "invalid" .Values.replicas) (gt (int64 .Values.replicas) 0)) }}
 {{- $seconds := div (include "redleader.milliseconds" .Values.wait.timeout | int64) 1000 | add 30 -}}
 {{- $errand := dict "context" . "name" (printf "%s-wait" (include "redleader.fullname" .)) "hook" "post-install,post-upgrade" -}}
@@ -7,21 +8,7 @@
 {{- end }}
 # An install or upgrade is done when a replica of this revision leads and is Ready. Where only the leader is Ready, nothing
 # else tells: `kubectl rollout status` and `helm --wait` wait for all replicas.
-apiVersion: batch/v1
-kind: Job
-metadata: {{- include "redleader.hookMetadata" $errand | nindent 2 }}
-spec:
-  backoffLimit: 2
-  activeDeadlineSeconds: {{ $seconds }}
-  # What has failed stays for a while to be looked at.
-  ttlSecondsAfterFinished: 600
-  template:
-    metadata: {{- include "redleader.errandMetadata" . | nindent 6 }}
-    spec:
-      {{- include "redleader.errandSpec" $errand | nindent 6 }}
+{{ include "redleader.errandJob" (set $errand "seconds" $seconds) }}
       containers:
         - {{ include "redleader.errandAtNodes" (dict "context" . "errand" $errand "name" "redleader" "args" (include "redleader.waitArguments" . | fromJsonArray)) | nindent 10 | trim }}
-      {{- with include "redleader.errandVolumes" $errand | trim }}
-      volumes: {{- . | nindent 8 }}
-      {{- end }}
 {{- end }}

@@ -13,6 +13,3 @@ spec:
     - {{ include "redleader.errandAtNodes" (dict "context" . "errand" $errand "name" "leader" "args" (include "redleader.waitArguments" . | fromJsonArray)) | nindent 6 | trim }}
   containers:
     - {{ include "redleader.errandAtNodes" (dict "context" . "errand" dict "name" "redleader" "args" (list "status")) | nindent 6 | trim }}
-  {{- with include "redleader.errandVolumes" $errand | trim }}
-  volumes: {{- . | nindent 4 }}
-  {{- end }}

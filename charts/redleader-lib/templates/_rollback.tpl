@@ -1,0 +1,43 @@
+{{/*
+A rollback renders nothing, so it cannot compare. But it runs the hooks of the revision that it goes back to.
+A stage is a run of revisions with the same lock, timing and nodes, and has the number of the first. Before a rollback, a hook
+creates a ConfigMap named after its stage. An upgrade bars the way back to a stage by taking that name first.
+*/}}
+
+{{/* As JSON: `last`, this stage and the one before; `barred`, those from which this upgrade is more than one safe step away. */}}
+{{- define "redleader.stages" -}}
+{{- $running := include "redleader.running" . | fromJson -}}
+{{- $new := include "redleader.newContender" . | fromJson -}}
+{{- $last := $running.stages | default list -}}
+{{- $barred := list -}}
+{{- if not $last -}}
+{{- $last = list (toString .Release.Revision) -}}
+{{- else if ne (toJson $new) (toJson $running.contender) -}}
+{{- $isSafe := empty (include "redleader.faultBetween" (dict "old" $running.contender "new" $new)) -}}
+{{- $barred = ternary (rest $last) $last $isSafe -}}
+{{- $last = list (toString .Release.Revision) (first $last) -}}
+{{- end -}}
+{{- dict "last" $last "barred" $barred | toJson -}}
+{{- end -}}
+
+{{- define "redleader.rollbackGuard" -}}
+{{- $running := include "redleader.running" . | fromJson -}}
+{{- $stages := include "redleader.stages" . | fromJson -}}
+{{- $name := printf "%s-no-rollback-" (include "redleader.fullname" .) -}}
+{{- $hook := dict "helm.sh/hook" "pre-rollback" "helm.sh/hook-delete-policy" "hook-succeeded" -}}
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "redleader.metadata" (dict "context" . "name" (print $name (first $stages.last)) "annotations" $hook) | nindent 2 }}
+immutable: false
+{{- range $stages.barred }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "redleader.metadata" (dict "context" $ "name" (print $name .) "annotations" (dict "helm.sh/hook" "pre-upgrade")) | nindent 2 }}
+  ownerReferences: [{{ set (pick $running "kind" "name" "uid") "apiVersion" "apps/v1" | toJson }}]
+immutable: true
+data:
+  why: The lock, its timing or its nodes have changed since revision {{ . }}, and two replicas could lead during a rollback. Go back by an upgrade.
+{{- end }}
+{{- end -}}

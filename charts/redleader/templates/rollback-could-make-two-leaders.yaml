@@ -1,0 +1,2 @@
+{{- /* Helm names this file when it refuses a rollback. */ -}}
+{{ include "redleader.rollbackGuard" . }}
