@@ -9,9 +9,8 @@ rules:
   - {form: name, values: [fullnameOverride]}
   - {form: namespace, values: [rules.namespace, dashboards.namespace]}
   - {form: label, values: [rules.labels.*, dashboards.labels.*, dashboards.operator.instanceSelector.*]}
-  - verbatim: true
-    values: [rules.annotations.*, rules.additionalRuleLabels.*, rules.additionalRuleAnnotations.*, dashboards.annotations.*,
-      dashboards.folder]
+  - {form: annotation, values: [rules.annotations.*, dashboards.annotations.*]}
+  - {verbatim: true, values: [rules.additionalRuleLabels.*, rules.additionalRuleAnnotations.*, dashboards.folder]}
   - {values: ["rules.exclude[]", rules.severity.*]}
   - values: [dashboards.folderAnnotation]
     verbatim: true

@@ -35,10 +35,11 @@ rules:
     values: [podLabels.*, nodes.podLabels.*, errands.podLabels.*, service.labels.*, nodeSelector.*, nodes.nodeSelector.*,
       monitoring.podMonitor.labels.*, monitoring.serviceMonitor.labels.*, monitoring.rules.labels.*,
       "tolerations[].value", "nodes.tolerations[].value"]
+  - form: annotation
+    values: [podAnnotations.*, nodes.podAnnotations.*, errands.podAnnotations.*, service.annotations.*, deploymentAnnotations.*]
   # Kubernetes wants text in these places, where people write numbers and booleans.
   - verbatim: true
-    values: [podAnnotations.*, nodes.podAnnotations.*, errands.podAnnotations.*, service.annotations.*, deploymentAnnotations.*,
-      "app.args[]", "app.ports[].appProtocol", "podSpec.dnsConfig.options[].value", "podSecurityContext.sysctls[].value",
+    values: ["app.args[]", "app.ports[].appProtocol", "podSpec.dnsConfig.options[].value", "podSecurityContext.sysctls[].value",
       "nodes.podSecurityContext.sysctls[].value", "app.lifecycle.*.exec.command[]",
       "extraContainers[].env[].value", "extraContainers[].command[]", "extraContainers[].args[]",
       "initContainers[].env[].value", "initContainers[].command[]", "initContainers[].args[]",

@@ -9,6 +9,7 @@
 {{- end -}}
 {{- include "redleader.checkStrategy" . -}}
 {{- end -}}
+{{- with .Values.strategy }}{{ if and .rollingUpdate (eq (toString .type) "Recreate") }}{{ fail "strategy.rollingUpdate cannot be used with the type Recreate: leave it out" }}{{ end }}{{ end -}}
 {{- include "redleader.checkProgram" . -}}
 {{- $_ := include "redleader.terminationGracePeriodSeconds" . -}}
 {{- include "redleader.checkRunning" . -}}
@@ -20,11 +21,6 @@
 {{- end -}}
 {{- if and (not .Values.redis.addresses) (not (include "redleader.ownNodes" .)) -}}
 {{- fail "there are no nodes: list them in redis.addresses, or leave nodes.enabled unset for three of the chart's own" -}}
-{{- end -}}
-{{- $names := regexReplaceAll "/[0-9]+" (include "redleader.list" .) "" | splitList "," -}}
-{{- if gt (len $names) 15 }}{{ fail "redis.addresses has more than 15 nodes: three or five are enough" }}{{ end -}}
-{{- if ne (len $names) (len (uniq $names)) -}}
-{{- fail (printf "redis.addresses names a node twice (%s): a server has one vote" (join ", " $names)) -}}
 {{- end -}}
 {{- if and (include "redleader.ownNodes" .) (or .Values.redis.username .Values.redis.tls.enabled) -}}
 {{- fail "redis.username and redis.tls.enabled are for nodes of yours, and redis.addresses is empty: the chart's own nodes have one user and no TLS" -}}
@@ -107,11 +103,14 @@
 {{- range $variables -}}
 {{- if hasPrefix "REDLEADER_" .name }}{{ $_ := set $env (trimPrefix "REDLEADER_" .name) (ternary "?" .value (or (hasKey . "valueFrom") (contains "$(" (get . "value")))) }}{{ end -}}
 {{- end -}}
+{{- $servers := regexReplaceAll "/[0-9]+" (regexFindAll `(?i)rediss?://[^\s,]+` (regexReplaceAll "#.*" $env.REDIS "") -1 | join "," | include "redleader.listOf") "" | splitList "," -}}
 {{- $isPartial := and .Values.wrap.enabled .Values.app.envFrom -}}
 {{- range $name, $other := dict "REDIS_CERT_FILE" "REDIS_KEY_FILE" "REDIS_KEY_FILE" "REDIS_CERT_FILE" "IF_HELD" "WAIT_AT_MOST" -}}
 {{- if and (get $env $name) (not (get $env $other)) (not $isPartial) }}{{ fail (printf "REDLEADER_%s needs REDLEADER_%s: set both or neither" $name $other) }}{{ end -}}
 {{- end -}}
 {{- range $why, $isSo := dict
+  (printf "redis.addresses (REDLEADER_REDIS) names a node twice (%s): a server has one vote" (join ", " $servers)) (ne (len $servers) (len (uniq $servers)))
+  "redis.addresses (REDLEADER_REDIS) has more than 15 nodes: three or five are enough" (gt (len $servers) 15)
   "REDLEADER_PRIORITY and preferZones (REDLEADER_PREFER_ZONE) both say who should lead: leave one out" (and $env.PRIORITY $env.PREFER_ZONE)
   "preferZones (REDLEADER_PREFER_ZONE) has more than 16 zones: list only the best ones" (gt (get $env "PREFER_ZONE" | splitList "," | len) 16)
   "REDLEADER_REDIS_PASSWORD is empty, or there is a file with the password too: leave it out, and use redis.existingSecret" (and (hasKey $env "REDIS_PASSWORD") (or $env.REDIS_PASSWORD_FILE (not $env.REDIS_PASSWORD)))

@@ -2,7 +2,8 @@
 What each value may be, as YAML. `defaults` repeats values.yaml, which a template cannot read. A rule is about `values`, by
 their paths, and `variables`, without REDLEADER_. It has what its `form` has, and: a `pattern` for the whole text, one that is
 `never` in it, at most so many `bytes`, or `oneOf` some words; `must` ends the message. Text is trimmed unless `verbatim`,
-and loses all blanks if `compact`. A `map` has the keys that it `needs`. `references` checks variables with `$(…)` too.
+and loses all blanks if `compact`. A `map` has the keys that it `needs`.
+`keys` checks the keys of labels and annotations, and `references` also checks variables with `$(…)`.
 */}}
 {{- define "redleader.valueRules" -}}
 {{- $label := `[a-z0-9]([-a-z0-9]*[a-z0-9])?` -}}
@@ -17,7 +18,7 @@ and loses all blanks if `compact`. A `map` has the keys that it `needs`. `refere
 {{- $command := `([^''"\\]|\\.|''[^'']*''|"([^"\\]|\\.)*"|(^|\s)#[^\n]*)+` -}}
 {{- $signals := "TERM, INT, QUIT, HUP, USR1, USR2, WINCH, PWR, KILL" -}}
 {{- $blank := `[\pZ\p{Cf}]` -}}
-defaults: {global: {}, openshift: false, image: {repository: redleader}, app: {}, wrap: {enabled: false}, appReady: {detect: true},
+defaults: {global: {}, openshift: false, image: {repository: redleader}, app: {image: ""}, wrap: {enabled: false}, appReady: {detect: true},
   redis: {existingSecretKey: password, tls: {enabled: false}}, nodes: {count: 3}, publish: {}, pdb: {}, rbac: {create: true},
   serviceAccount: {create: true}, ttl: 8s, clockMargin: 10%, stopTimeout: 10s, terminationGracePeriodSeconds: 30, listen: ":9797", logLevel: info}
 forms:
@@ -27,13 +28,15 @@ forms:
   duration: {pattern: '(\d{1,9}( *(ms|msec|millis)|(\.\d{1,3})? *(s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)) *)+', from: 1ms, to: 24h, must: 'be a duration from %s to %s, with units as in 500ms, 8s or 1m30s'}
   name: {pattern: '({{ $label }}(\.{{ $label }})*)?', bytes: 253, must: 'be the name of a Kubernetes object: small letters and digits, with - or . between them'}
   namespace: {pattern: '{{ $label }}', bytes: 63, must: 'be the name of a namespace: up to 63 small letters and digits, with - between them'}
-  label: {verbatim: true, pattern: '([[:alnum:]]([\w.-]*[[:alnum:]])?)?', bytes: 63, must: 'be the value of a label: up to 63 letters and digits, with - _ or . between them'}
+  annotation: {verbatim: true, keys: true, must: be text and not a list or a map}
+  label: {verbatim: true, keys: true, pattern: '([[:alnum:]]([\w.-]*[[:alnum:]])?)?', bytes: 63, must: 'be the value of a label: up to 63 letters and digits, with - _ or . between them'}
   image: {pattern: '{{ $repository }}(:\w[\w.-]{0,127})?(@sha256:[0-9a-f]{64})?', must: 'be an image, such as registry.example/team/app:1.2, with its path in small letters'}
   digest: {pattern: 'sha256:[0-9a-f]{64}', must: 'be sha256: and 64 hexadecimal digits'}
   pullPolicy: {oneOf: [Always, IfNotPresent, Never]}
 rules:
 - {map: true, values: [resources, securityContext, strategy.rollingUpdate, "volumeMounts[]", "rbac.rules[]"]}
-- {verbatim: true, values: ["extraEnv[].value", "app.env[].value", settings.*, "app.command[]", commonAnnotations.*, serviceAccount.annotations.*]}
+- {verbatim: true, values: ["extraEnv[].value", "app.env[].value", settings.*, "app.command[]"]}
+- {form: annotation, values: [commonAnnotations.*, serviceAccount.annotations.*]}
 - {values: ["extraEnv[].name", "app.env[].name"], pattern: '[ -<>-~]+', must: 'be the name of a variable: what follows = belongs under value'}
 - {map: true, needs: [name], values: ["extraEnv[]", "app.env[]"]}
 - {form: label, values: [commonLabels.*, serviceAccount.labels.*]}
@@ -42,7 +45,7 @@ rules:
     publish.label, publish.condition, publish.events, publish.deletionCost, rbac.create, serviceAccount.create, allReplicasStopped]
   variables: [ALLOW_UNSEEN_FAILOVER, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
 - {form: name, values: [redis.existingSecret, redis.tls.existingSecret, nodes.existingSecret, serviceAccount.name, workload.name, publish.lease], variables: [KUBE_LEASE]}
-- {values: [fullnameOverride], pattern: '[[:alnum:]][\w.-]*', must: 'be a name of letters, digits and -'}
+- {values: [fullnameOverride], pattern: '[[:alnum:]]+(([ _-]+|\.)[[:alnum:]]+)*-?', must: 'be a name of letters, digits and -'}
 - {values: [global.imageRegistry], pattern: '{{ $registry }}(/[a-z0-9][a-z0-9._-]*)*/?', must: 'be a host with an optional path, such as registry.example/mirror, without https://'}
 - {values: [image.repository], pattern: '{{ $repository }}', must: 'be a repository in small letters, such as registry.example/redleader: a tag belongs in image.tag, and a digest in image.digest'}
 - {values: [image.tag], pattern: '\w[\w.-]{0,127}(@sha256:[0-9a-f]{64})?', must: 'be a tag of letters, digits and - _ . only: a digest belongs in image.digest'}
@@ -65,7 +68,8 @@ rules:
 - {form: duration, from: 0s, to: 31d, variables: [WAIT_AT_MOST, KEEP_FOR]}
 - {values: [clockMargin], variables: [CLOCK_MARGIN], compact: true, pattern: '0*([1-4]?\d(\.\d)?|50(\.0)?) *%', never: '^[0. ]*%', must: 'be above 0% and up to 50%, with at most one decimal, such as 12.5%'}
 - {form: number, values: [maxFailedExtends, terminationGracePeriodSeconds], variables: [MAX_FAILED_EXTENDS]}
-- {form: number, from: 1, values: [appReady.failures, nodes.count], variables: [APP_READY_FAILURES]}
+- {form: number, from: 1, values: [appReady.failures], variables: [APP_READY_FAILURES]}
+- {form: number, from: 1, to: 15, values: [nodes.count]}
 - {form: number, from: 1, to: 65535, values: [app.port, "app.ports[].port"]}
 - {form: number, to: 255, variables: [IF_HELD]}
 - {values: ["app.ports[].name"], pattern: '[a-z0-9]+(-[a-z0-9]+)*', never: '^[^a-z]*$', bytes: 15, must: 'be the name of a port: up to 15 small letters, digits and -, with at least one letter'}
@@ -73,7 +77,7 @@ rules:
 - {variables: [CONTROL], pattern: 'off|@\S{1,107}|unix:(/[^/]|///)\S{0,105}|(127(\.\d+){3}|\[::1\]):{{ $port }}', must: 'be @NAME, unix:PATH, 127.0.0.1:PORT, or "off" in quotes'}
 - {variables: [KUBE_PROXY], pattern: '(http://([\w.-]+|{{ $ipv6 }})(:{{ $port }})?/?)?', must: 'be http://HOST:PORT'}
 - {variables: [APP_DETECT], pattern: 'on|off|true|false||{{ $port }}( *, *{{ $port }})*', must: 'be on, off, or ports such as 8080,8443'}
-- {values: [appReady.check], variables: [APP_READY], pattern: 'http://([\w.$()-]+|{{ $ipv6 }})(:({{ $port }}|\$\(\w+\)))?([/?][!-~]*)?|file:[^"''#\n]+|exec:{{ $command }}', must: 'be http://HOST:PORT/PATH, file:PATH or exec:COMMAND'}
+- {values: [appReady.check], variables: [APP_READY], pattern: 'http://(([\w.$()-]*\.)?\d*[A-Za-z$][\w$()-]*\.?|{{ $ipv4 }}|{{ $ipv6 }})(:({{ $port }}|\$\(\w+\)))?([/?][!-~]*)?|file:[^"''#\n]+|exec:{{ $command }}', must: 'be http://HOST:PORT/PATH, file:PATH or exec:COMMAND'}
 - {values: [wrap.onElected, wrap.onSteppedDown], variables: [ON_ELECTED, ON_STEPPED_DOWN], pattern: '{{ $command }}', never: '^#[^\n]*$', must: be a command in which each quote is closed}
 - {values: [leadershipFile], pattern: '(/[^/:\p{Cc}]+){2,}', never: '\s#|/\.\.?(/|$)|^/redleader/', must: 'be a file in a directory of its own, such as /run/leadership/leader.json'}
 - {variables: [LEADERSHIP_FILE, REDIS_FILE, REDIS_PASSWORD_FILE, REDIS_CA_FILE, REDIS_CERT_FILE, REDIS_KEY_FILE], never: '^$|^["'']|\s#|\n|[/.]$', must: be the path of a file}

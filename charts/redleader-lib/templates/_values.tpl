@@ -39,7 +39,9 @@ _rules.tpl, and of the chart's file values.rules.yaml. No message repeats a valu
 {{- $step := first .path -}}
 {{- range $key := ternary (keys .in | sortAlpha) (list (trimSuffix "[]" $step)) (eq $step "*") -}}
 {{- $value := index $.in $key -}}{{- $name := print $.name $key -}}{{- $default := get ($.defaults | default dict) $key -}}
-{{- if kindIs "invalid" $value -}}
+{{- if and (eq $step "*") $.rule.keys (hasSuffix "." $.name) (not (regexMatch `^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[a-z0-9]([\w.-]{0,61}[a-z0-9])?$` (lower $key))) -}}
+{{- fail (printf "%s must have a key of up to 63 letters, digits and - _ . after an optional prefix such as example.com/" $name) -}}
+{{- else if kindIs "invalid" $value -}}
 {{- $_ := unset $.in $key -}}
 {{- else if hasSuffix "[]" $step -}}
 {{- if and $value (not (kindIs "slice" $value)) }}{{ fail (printf "%s must be a list: begin each item with a dash, or write {a,b} after --set" $name) }}{{ end -}}

@@ -2,12 +2,10 @@
 {{- define "redleader.app" -}}
 name: app
 image: {{ include "redleader.imageOf" (dict "context" . "image" .Values.app.image "digest" .Values.app.imageDigest) | quote }}
-{{- with .Values.app.imagePullPolicy }}
-imagePullPolicy: {{ . }}
-{{- end }}
-{{- range $field := list "securityContext" "resources" "envFrom" }}
+{{- $fields := list "imagePullPolicy" "securityContext" "resources" "envFrom" "startupProbe" "readinessProbe" "livenessProbe" "lifecycle" }}
+{{- range $field := concat $fields (ternary list (list "command" "args") .Values.wrap.enabled) }}
 {{- with get $.Values.app $field }}
-{{ $field }}: {{- toYaml . | nindent 2 }}
+{{ dict $field . | toYaml }}
 {{- end }}
 {{- end }}
 {{- if .Values.wrap.enabled }}
@@ -16,21 +14,11 @@ args: {{- concat .Values.app.command (.Values.app.args | default list) | toYaml 
 env: {{- include "redleader.mergedEnv" (list (include "redleader.env" . | fromYamlArray) .Values.app.env) | trim | nindent 2 }}
 {{ include "redleader.probes" . }}
 {{- else }}
-{{- range $field := list "command" "args" }}
-{{- with get $.Values.app $field }}
-{{ $field }}: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- end }}
 {{- /* Whom to ask: /readyz, /leader and the token are there. */}}
 {{- $url := dict "name" "REDLEADER_URL" "value" (printf "http://127.0.0.1:%s" (include "redleader.port" .)) }}
 env: {{- include "redleader.mergedEnv" (list (list $url) .Values.app.env) | trim | nindent 2 }}
 {{- with include "redleader.containerPorts" . | trim }}
 ports: {{- . | nindent 2 }}
-{{- end }}
-{{- range $field := list "startupProbe" "readinessProbe" "livenessProbe" "lifecycle" }}
-{{- with get $.Values.app $field }}
-{{ $field }}: {{- toYaml . | nindent 2 }}
-{{- end }}
 {{- end }}
 {{- end }}
 {{- with include "redleader.appMounts" . | trim }}

@@ -3,11 +3,10 @@ An object of the user's: an object whose texts may be templates, as JSON, or the
 evaluated for itself, so that it stays text whatever comes out. (dict "context" CONTEXT "value" VALUE)
 */}}
 {{- define "redleader.evaluated" -}}
-{{- if kindIs "string" .value -}}
-{{- tpl .value .context -}}
-{{- else -}}
-{{- include "redleader.evaluatedJson" . -}}
-{{- end -}}
+{{- $text := include "redleader.evaluatedJson" . -}}
+{{- if kindIs "string" .value }}{{ $text = printf "[%s]" $text | fromJsonArray | first }}{{ end -}}
+{{- if (fromYaml $text).Error }}{{ fail "extraObjects must list objects of Kubernetes, or their YAML as text" }}{{ end -}}
+{{- $text -}}
 {{- end -}}
 
 {{- define "redleader.evaluatedJson" -}}

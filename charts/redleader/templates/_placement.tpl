@@ -2,20 +2,12 @@
 
 {{/* What every pod of the chart takes from the values: (dict "context" CONTEXT "values" VALUES), of replicas or nodes. */}}
 {{- define "redleader.podSettings" -}}
+{{- $fields := pick .values "nodeSelector" "tolerations" "priorityClassName" -}}
 enableServiceLinks: false
-{{- with .context.Values.imagePullSecrets }}
-imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- range $field, $value := merge $fields (dict "imagePullSecrets" .context.Values.imagePullSecrets "securityContext" .values.podSecurityContext) }}
+{{- with $value }}
+{{ dict $field . | toYaml }}
 {{- end }}
-{{- with .values.podSecurityContext }}
-securityContext: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- range $field := list "nodeSelector" "tolerations" }}
-{{- with get $.values $field }}
-{{ $field }}: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- end }}
-{{- with .values.priorityClassName }}
-priorityClassName: {{ . | quote }}
 {{- end }}
 {{- with .context.Values.podSpec }}
 {{ toYaml . }}

@@ -40,7 +40,7 @@ spec:
         {{- end }}
       {{- end }}
       containers:
-        - {{ ternary (include "redleader.container" .) (include "redleader.app" .) (empty .Values.app.image) | nindent 10 | trim }}
+        - {{ include (ternary "redleader.container" "redleader.app" (empty .Values.app.image)) . | nindent 10 | trim }}
         {{- with .Values.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

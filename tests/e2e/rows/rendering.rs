@@ -104,20 +104,20 @@ fn what_cannot_work_is_refused(cluster: &Cluster) {
         (&["wrap.enabled=true", "app.image=a"], "needs app.command"),
         (&["app.port=80"], "app.image is missing"),
         (&["redis.addresses={a:1,b:1,A:1}"], "names a node twice"),
-        (&["redis.addresses={redis://:secret@a:1}"], "has a password in it"),
-        (&["redis.addresses={REDIS://:secret@a:1}"], "has a password in it"),
-        (&["redis.addresses={default:secret@a:1}"], "has a password in it"),
+        (&["redis.addresses={redis://:secret@a:1}"], "have a password in it"),
+        (&["redis.addresses={REDIS://:secret@a:1}"], "have a password in it"),
+        (&["redis.addresses={default:secret@a:1}"], "have a password in it"),
         (&["redis.addresses={a:1}", "nodes.enabled=true"], "set nodes.enabled to false"),
         (&["nodes.enabled=false"], "list them in redis.addresses"),
         (&["monitoring.podMonitor.enabled=true", "monitoring.serviceMonitor.enabled=true"], "enable one of them"),
-        (&["ttl=8"], "want string"),
-        (&["ttl=8x"], "does not match pattern"),
+        (&["ttl=8"], "with units"),
+        (&["ttl=8x"], "ttl must be a duration"),
         (&["mod=label"], "'mod' not allowed"),
         (&["nodes.cuont=5"], "'cuont' not allowed"),
         (&["mode=auto"], "must be one of"),
         (&["listen=127.0.0.1:9797", APP], "use :9797"),
         (&["listen=[::1]:80", APP], "use :80"),
-        (&["listen=:0", APP], "choose one from 1 to 65535"),
+        (&["listen=:0", APP], "a port from 1 to 65535"),
         (&["app.image=a,app.port=9797"], "set listen to another one, such as :9798"),
         (&["app.image=a,app.port=80,app.ports[0].name=app,app.ports[0].port=81"], "choose another one"),
         (&["app.image=a,app.port=80,app.ports[0].name=more,app.ports[0].port=80"], "twice"),
@@ -265,7 +265,7 @@ fn end_of(cluster: &Cluster, words: &[&str]) -> Result<(u64, u64), String> {
 
 fn ends_in_time(cluster: &Cluster) {
     let (mut held, mut refused) = (0, 0);
-    let numbers = ["", "ttl=4s", "ttl=11s", "ttl=12s", "ttl=1m30s", "stopTimeout=0s", "stopTimeout=13s"];
+    let numbers = ["", "ttl=4s", "ttl=11s", "ttl=12s", "ttl=1m30s", "stopTimeout=1ms", "stopTimeout=13s"];
     let more = ["stopTimeout=15s", "stopTimeout=2m", "handoverDelay=20s", "nodeTimeout=1s", "nodeTimeout=1s,ttl=11s"];
     for number in numbers.into_iter().chain(more) {
         for app in [APP, WRAP] {
