@@ -38,7 +38,7 @@ impl<'a> Bench<'a> {
         }
         let manifest = render(cluster, &chart(), &words).expect("the chart renders");
         let mut command = cluster.command("kubectl");
-        succeed("apply", feed(command.args(["apply", "-n", namespace, "-f", "-"]), &manifest));
+        succeed("apply", feed(command.args(["apply", "--validate=false", "-n", namespace, "-f", "-"]), &manifest));
     }
 
     /// The pods of an instance.

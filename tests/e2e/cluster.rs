@@ -74,7 +74,10 @@ impl Cluster {
 
     /// A command that finds this cluster and its tools.
     pub fn command(&self, program: &str) -> Command {
-        let mut command = Command::new(tool(&self.root, program));
+        // Clients give way to the servers and callers whose times are judged.
+        let mut command = Command::new("nice");
+        command.args(["-n", if matches!(program, "helm" | "kubectl") { "5" } else { "0" }]);
+        command.arg(tool(&self.root, program));
         // Short runs of Helm spend a quarter of their time on garbage otherwise.
         command.env("GOGC", "400");
         command.env("KUBECACHEDIR", self.root.join("kubectl"));
@@ -96,7 +99,7 @@ impl Cluster {
     /// `kubectl apply` of a manifest.
     pub fn apply(&self, manifest: &str) -> String {
         let mut command = self.command("kubectl");
-        succeed("apply", feed(command.args(["apply", "-f", "-"]), manifest))
+        succeed("apply", feed(command.args(["apply", "--validate=false", "-f", "-"]), manifest))
     }
 
     /// GET of a path of the API; None if there is no such object, or no API.

@@ -17,7 +17,8 @@ programs=$bin/kubernetes-$kubernetes
 
 # quick_go DIR COMMAND ARGUMENT…: Go for code that takes longer to compile than it ever runs here: without debug
 # information, and with inlining only in the standard library. Commands with the same flags share what is compiled.
+# A compiler with one thread needs a fifth less processor time, so there is one for each processor.
 quick_go() {
-    CGO_ENABLED=0 GOGC=400 go -C "$1" "$2" -trimpath -buildvcs=false -gcflags='all=-l -dwarf=false' \
-        -gcflags=std=-dwarf=false "${@:3}"
+    CGO_ENABLED=0 GOGC=400 GOMAXPROCS=1 go -C "$1" "$2" -p "$(nproc)" -trimpath -buildvcs=false \
+        -gcflags='all=-l -dwarf=false' -gcflags=std=-dwarf=false "${@:3}"
 }

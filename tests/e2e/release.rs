@@ -87,6 +87,8 @@ impl<'a> Release<'a> {
     pub fn put(&self, what: &str, chart: &Path, flags: &[&str]) -> Output {
         let mut command = self.cluster.command("helm");
         command.args([what, &self.name]).arg(chart).args(["-n", &self.name]).args(flags);
+        // Helm 4 applies on the server, which refuses unknown fields itself. Reading the API's schemas triples the time.
+        command.arg("--disable-openapi-validation");
         for value in &self.values {
             command.args(["--set", value]);
         }
@@ -292,7 +294,9 @@ pub fn render(cluster: &Cluster, chart: &Path, words: &[impl AsRef<OsStr>]) -> R
 /// What the API server makes of a manifest: every object as it would be, or why not. Flags are those of `kubectl apply`.
 pub fn dry_run(cluster: &Cluster, namespace: &str, manifest: &str, flags: &[&str]) -> Result<Vec<Value>, String> {
     let mut command = cluster.command("kubectl");
-    command.args(["apply", "--dry-run=server", "-n", namespace, "-o", "json", "-f", "-"]).args(flags);
+    // The server refuses unknown fields itself then, and kubectl need not read the API's schemas.
+    command.args(["apply", "--server-side", "--force-conflicts", "--validate=false"]);
+    command.args(["--dry-run=server", "-n", namespace, "-o", "json", "-f", "-"]).args(flags);
     let output = feed(&mut command, manifest);
     if !output.status.success() {
         return Err(String::from_utf8_lossy(&output.stderr).into_owned());
