@@ -14,6 +14,7 @@ use redleader::program::config::{
 use redleader::program::exec::guardian;
 use redleader::program::exit::ExitCode;
 use redleader::program::log;
+use tokio::signal::unix::{SignalKind, signal};
 
 fn main() {
     #[cfg(redleader_planted)]
@@ -42,12 +43,12 @@ fn dispatch(command: Command) -> u8 {
             Ok(config) => run(config),
             Err(error) => fail(error, ExitCode::Refused),
         },
-        Command::Status(args) => block_on(StatusConfig::from_args(&args), status::status),
-        Command::Doctor(args) => block_on(DoctorConfig::from_args(&args), doctor::doctor),
-        Command::Wait(args) => block_on(WaitConfig::from_args(&args), wait::wait),
-        Command::LabelLeader(args) => block_on(LabelLeaderConfig::from_args(&args), label_leader::label_leader),
-        Command::Resign(args) => block_on(ResignConfig::from_args(&args), control::resign),
-        Command::Drain(args) => block_on(DrainConfig::from_args(&args), control::drain),
+        Command::Status(args) => until_stopped(StatusConfig::from_args(&args), status::status),
+        Command::Doctor(args) => until_stopped(DoctorConfig::from_args(&args), doctor::doctor),
+        Command::Wait(args) => until_stopped(WaitConfig::from_args(&args), wait::wait),
+        Command::LabelLeader(args) => until_stopped(LabelLeaderConfig::from_args(&args), label_leader::label_leader),
+        Command::Resign(args) => until_stopped(ResignConfig::from_args(&args), control::resign),
+        Command::Drain(args) => until_stopped(DrainConfig::from_args(&args), control::drain),
         Command::Demo(args) => block_on(DemoConfig::from_args(&args), demo::demo),
         Command::Install(args) => call(InstallConfig::from_args(&args), |config| install::install(&config)),
         Command::Completions(args) => {
@@ -78,6 +79,30 @@ fn run(config: Config) -> u8 {
     }
 }
 
+/// Runs an async command that TERM and INT may end at any moment.
+fn until_stopped<C, F: Future<Output = CommandOutput>>(
+    config: Result<Checked<C>, ConfigError>,
+    command: impl FnOnce(C) -> F,
+) -> u8 {
+    block_on(config, |config| {
+        // The kernel drops a signal for the first process of a container, unless that has a handler.
+        if std::process::id() == 1 {
+            exit_on(SignalKind::terminate());
+            exit_on(SignalKind::interrupt());
+        }
+        command(config)
+    })
+}
+
+/// Exits at this signal, with the code that a shell reports for it.
+fn exit_on(kind: SignalKind) {
+    let Ok(mut arrivals) = signal(kind) else { return };
+    tokio::spawn(async move {
+        arrivals.recv().await;
+        std::process::exit(128 + kind.as_raw_value());
+    });
+}
+
 /// Runs an async command on this thread.
 fn block_on<C, F: Future<Output = CommandOutput>>(
     config: Result<Checked<C>, ConfigError>,
@@ -90,7 +115,7 @@ fn block_on<C, F: Future<Output = CommandOutput>>(
                 return CommandOutput { text: error.to_string(), stream: Stream::Stderr, code: ExitCode::Failed };
             }
         };
-        let output = runtime.block_on(command(config));
+        let output = runtime.block_on(async { command(config).await });
         runtime.shutdown_background();
         output
     })

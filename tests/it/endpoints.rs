@@ -541,3 +541,16 @@ fn a_port_alone_is_served_on_ipv4_and_ipv6() {
         assert_eq!(eventually(&format!("{address} answers"), SOON, livez).status, 200);
     }
 }
+
+#[test]
+fn mended_an_identity_does_not_read_as_the_lack_of_a_leader() {
+    for identity in ["nobody", "foreign"] {
+        let nodes = Servers::start(1);
+        let replica = options(identity, &nodes.urls()).start();
+        let leads = format!("<strong class=\"good\">the replica named {identity}</strong> leads");
+        eventually("the page names the leader", SOON, || {
+            let page = replica.connect().ok()?.request("GET", "/", "Accept: text/html\r\n").ok()?;
+            page.body.contains(&leads).then_some(())
+        });
+    }
+}

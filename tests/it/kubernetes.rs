@@ -109,6 +109,22 @@ fn everything_is_published_and_a_steady_state_sends_nothing_fake() {
 
 #[test]
 #[ignore = "needs a mount namespace: make test"]
+fn mended_a_deletion_cost_of_somebody_else_stays_fake() {
+    let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
+    let set_cost = |all: Json| kubernetes.edit(&pod_path("a"), |pod| pod["metadata"]["annotations"] = all.clone());
+    kubernetes.add_pod("a");
+    set_cost(json!({COST: "-5"}));
+    let a = kubernetes.replica("cost", "a", &nodes.urls(), &[&TIMING[..], &ALL].concat()).start();
+    eventually("it leads, and has published that", SOON, || {
+        (kubernetes.role("a") == "leader" && is_published(&a)).then_some(())
+    });
+    assert_eq!(annotation(&kubernetes, "a", COST), "-5");
+    set_cost(json!({}));
+    eventually("the leader has its own cost", SOON, || (annotation(&kubernetes, "a", COST) == "1000").then_some(()));
+}
+
+#[test]
+#[ignore = "needs a mount namespace: make test"]
 fn c87_what_others_write_survives_and_what_they_change_of_ours_is_put_right_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "c87", "a", &ALL);

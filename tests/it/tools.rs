@@ -1,9 +1,11 @@
-//! `install` and `completions`, which contact no node.
+//! `install` and `completions`, which contact no node, and commands in a container.
 
 use std::process::Command;
 use std::time::Duration;
 
-use crate::support::{TempDir, binary, run};
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::support::{Process, Servers, TempDir, binary, eventually, run};
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -87,4 +89,22 @@ fn install_works_in_an_empty_image_as_root() {
     let said = run("unshare", inside, SOON);
     let version = format!("installed /out/redleader\nredleader {}\n", env!("CARGO_PKG_VERSION"));
     assert_eq!((said.code, said.stdout), (0, version), "{}", said.stderr);
+}
+
+#[test]
+#[ignore = "needs root: make test"]
+fn mended_a_signal_ends_a_command_that_is_process_1_as_root() {
+    let nodes = Servers::start(1);
+    for (words, signal, code) in
+        [("wait --timeout 5m", Signal::TERM, 143), ("status --watch --control off", Signal::INT, 130)]
+    {
+        let mut command = Command::new("unshare");
+        command.args(["--pid", "--fork", "--kill-child"]).arg(binary()).args(words.split(' '));
+        command.args(["--lock", "job", "--redis", &nodes.urls()[0]]);
+        let outer = Process::start(words, command);
+        eventually("it has asked the node", SOON, || outer.stdout().pop().or_else(|| outer.stderr().pop()));
+        let inner = std::fs::read_to_string(format!("/proc/{0}/task/{0}/children", outer.pid())).unwrap();
+        kill_process(Pid::from_raw(inner.trim().parse().unwrap()).unwrap(), signal).unwrap();
+        assert_eq!(outer.wait_exit(SOON), code, "{words}");
+    }
 }

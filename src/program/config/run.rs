@@ -111,6 +111,10 @@ fn identity(args: &IdentityArgs, pod: &Pod, faults: &mut Faults) -> Option<Ident
         (None, Some(name)) => name.clone(),
         (None, None) => crate::election::default_identity(),
     };
+    if identity == "foreign" {
+        let meaning = "in logs, metrics and alerts, `foreign` is a holder that is not redleader";
+        faults.warn(format!("--identity: {meaning}: choose another name"));
+    }
     faults.check("--identity", Identity::parse(&identity))
 }
 

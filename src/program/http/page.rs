@@ -101,7 +101,7 @@ pub(super) fn page(report: &Report, frame: &Frame) -> String {
 /// The part that changes, which the script replaces.
 fn write_status(text: &mut String, report: &Report, frame: &Frame) {
     let who = match (&report.holder, report.holder_kind) {
-        (Some(holder), _) => escape(holder),
+        (Some(holder), _) => escape(&subject(holder)),
         (None, Some(HolderKind::Foreign)) => "a program that is not redleader".to_owned(),
         (None, Some(HolderKind::Redleader) | None) => "nobody".to_owned(),
     };
@@ -143,8 +143,14 @@ fn write_status(text: &mut String, report: &Report, frame: &Frame) {
     );
     report.nodes.iter().for_each(|node| write_node(text, node));
     text.push_str("</tbody></table>\n<h2>Last changes</h2>\n");
-    write_changes(text, &report.identity, frame);
+    write_changes(text, &subject(&report.identity), frame);
     let _ = writeln!(text, "<p class=\"faint\">As of {}</p>\n</div>", time(&at));
+}
+
+/// An identity as the subject of a sentence, which must not read as if there were no leader.
+fn subject(identity: &str) -> String {
+    let is_word = ["nobody", "none", "no-one", "foreign"].iter().any(|word| identity.eq_ignore_ascii_case(word));
+    if is_word { format!("the replica named {identity}") } else { identity.to_owned() }
 }
 
 fn write_node(text: &mut String, node: &Node) {
@@ -185,7 +191,7 @@ fn write_changes(text: &mut String, identity: &str, frame: &Frame) {
                 format!("{identity} stepped down: {}{}", reason.as_str(), numbered(Some(*token)))
             }
             Change::Holder(Some(owner), token) => match owner.identity() {
-                Some(holder) => format!("{holder} holds the lock{}", numbered(*token)),
+                Some(holder) => format!("{} holds the lock{}", subject(holder), numbered(*token)),
                 None => "a program that is not redleader holds the lock".to_owned(),
             },
             Change::Holder(None, _) => "nobody holds the lock".to_owned(),

@@ -1,6 +1,7 @@
 //! The annotation `controller.kubernetes.io/pod-deletion-cost`: a ReplicaSet that is scaled down deletes the leader
-//! last.
+//! last. A cost that somebody else has set stays as it is.
 
+use kube::core::params::Patch;
 use serde_json::json;
 
 use super::failure::Failure;
@@ -21,6 +22,19 @@ impl Publish for DeletionCost {
     }
 
     async fn send(&self, context: &PublisherContext, desired: &Option<String>) -> Result<Option<u64>, Failure> {
+        let watched = context.own_pod.borrow().clone();
+        let is_fresh = watched.is_none();
+        // A patch that changes nothing reads the pod without the right to get it.
+        let nothing = Patch::Merge(json!({"metadata": {"uid": context.pod.uid}}));
+        let pod: Pod = match watched {
+            Some(pod) => pod,
+            None => context.pods().patch(&context.pod.name, &nothing).await?,
+        };
+        let cost = pod.annotation(DELETION_COST);
+        let is_anothers = cost.is_some_and(|cost| cost != LEADERS_COST);
+        if is_anothers || (is_fresh && cost == desired.as_ref()) {
+            return Ok(pod.version());
+        }
         context.patch_metadata(json!({"annotations": {DELETION_COST: desired}})).await
     }
 
