@@ -138,5 +138,5 @@ in milliseconds and per cent. What the cluster alone knows, such as a variable f
 
 {{/* The least quarantine for a ttl and a margin, in milliseconds. */}}
 {{- define "redleader.covering" -}}
-{{- mulf .ttl (addf 1.0 (divf .margin 100.0)) | int64 -}}
+{{- mulf .ttl (addf 1.0 (divf .margin 100.0)) | ceil | int64 -}}
 {{- end -}}

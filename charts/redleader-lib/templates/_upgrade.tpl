@@ -8,20 +8,26 @@ what runs (docs/protocol.md, rules 21 to 23).
 {{- if $running.others -}}
 {{- fail (printf "%s run redleader in this release, and none has the lock %s: say which one these values are for, in workload.kind and workload.name" (join ", " $running.others) (include "redleader.lock" .)) -}}
 {{- end -}}
-{{- $new := include "redleader.newContender" . | fromJson -}}
 {{- if $running.name -}}
+{{- $new := include "redleader.newContender" . | fromJson -}}
 {{- if and $running.ordered (gt (int64 $running.wanted) 2) (include "redleader.onlyLeaderReady" .) -}}
 {{- fail (printf "StatefulSet %s starts a pod when the one before is Ready, and in mode %s only the leader is, so that no third pod ever starts: use mode label, or delete the StatefulSet with --cascade=orphan and create it with podManagementPolicy: Parallel" $running.name (include "redleader.mode" .)) -}}
 {{- end -}}
 {{- if ne (toJson $new) (toJson $running.contender) -}}
 {{- include "redleader.checkContenders" (dict "context" . "running" $running "new" $new) -}}
 {{- end -}}
-{{- else if .Release.IsInstall -}}
+{{- else if and .Release.IsInstall (not .Values.allReplicasStopped) -}}
+{{- include "redleader: allow listing pods, or set allReplicasStopped=true" . -}}
+{{- end -}}
+{{- end -}}
+
+{{/* An install against the pods that an uninstall has left. Helm prints this name if the lookup is forbidden. */}}
+{{- define "redleader: allow listing pods, or set allReplicasStopped=true" -}}
+{{- $new := include "redleader.newContender" . | fromJson -}}
 {{- $selector := include "redleader.selectorLabels" . | fromYaml -}}
 {{- range (include "redleader.podsOf" (dict "namespace" .Release.Namespace "selector" $selector) | fromJson).contenders -}}
 {{- with include "redleader.faultBetween" (dict "old" . "new" $new) -}}
 {{- fail (printf "%s: pods of an earlier release with this name are still there; wait until they are gone" (splitList "\n" . | first)) -}}
-{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

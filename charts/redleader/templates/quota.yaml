@@ -1,6 +1,9 @@
 {{- include "redleader.values" . -}}
 {{- /* A quota refuses pods and not their Deployment, so an install would wait for a leader and never learn why there is none. */}}
-{{- if and .Release.IsInstall .Values.wait.enabled }}
+{{- if and .Release.IsInstall .Values.wait.enabled }}{{ include "redleader: allow listing resourcequotas and limitranges, or set wait.enabled=false" . }}{{ end }}
+
+{{- /* Helm prints this name if a lookup is forbidden. */}}
+{{- define "redleader: allow listing resourcequotas and limitranges, or set wait.enabled=false" }}
 {{- $containers := dict "resources" .Values.resources }}
 {{- if .Values.app.image }}{{ $_ := set $containers "app.resources" .Values.app.resources }}{{ end }}
 {{- if include "redleader.ownNodes" . }}{{ $_ := set $containers "nodes.resources" .Values.nodes.resources }}{{ end }}

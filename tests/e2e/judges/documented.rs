@@ -17,7 +17,7 @@ impl Examples {
     /// With this release's names in place of the documented ones.
     pub fn of(release: &Release<'_>) -> Self {
         let page = std::fs::read_to_string(package().join("docs/kubernetes-tools.md")).expect("the page is there");
-        let [namespace, name] = ["\"default\"", "my-app"];
+        let [namespace, name] = ["\"default\"", "my-app-redleader"];
         let page = page.replace(namespace, &format!("\"{}\"", release.name)).replace(name, &release.name);
         let directory = release.cluster.root().join(format!("{}-examples", release.name));
         std::fs::create_dir_all(&directory).expect("the cluster's directory is ours");

@@ -45,6 +45,16 @@ const WAYS: [Way; 4] = [
     Way { name: "wrap", values: &["app.port=8080", "wrap.enabled=true", "app.command={/web}"], container: "app" },
 ];
 
+/// What a release gathers over time.
+const USUAL: [&str; 6] = [
+    "commonLabels.team=shop,commonAnnotations.owner=shop,podAnnotations.scrape=please",
+    "app.env[0].name=GREETING,app.env[0].value=hello,extraEnv[0].name=REDLEADER_LOG_FORMAT,extraEnv[0].value=json",
+    "app.resources.limits.memory=128Mi,resources.limits.memory=64Mi,nodes.resources=null",
+    "tolerations[0].key=spot,tolerations[0].operator=Exists",
+    "lock=shop/orders,publish.lease=who-leads,publish.deletionCost=true",
+    "networkPolicy.enabled=true,monitoring.dashboards.enabled=true",
+];
+
 /// Every way from the last version. From the first one its default, and at SCALE=soak every way.
 fn every_mode(cluster: &Cluster) {
     let of_first = if scale() == Scale::Soak { &WAYS[..] } else { &WAYS[..1] };
@@ -65,6 +75,8 @@ fn there_and_back(cluster: &Cluster, way: &Way, from: Released, old: &Path) {
     if from.version == FIRST.version {
         // Its default, which a release keeps.
         release.values.retain(|value| value != "mode=readiness");
+    } else {
+        release.values.extend(USUAL.map(str::to_owned));
     }
     let witness = Witness::start(cluster, &name, way.container);
     succeed("helm install", release.put("install", old, &[]));

@@ -5,24 +5,44 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::caller::{Caller, call};
-use crate::cluster::{Cluster, seconds_since};
+use crate::cluster::{Cluster, package, seconds_since};
 use crate::figures::figure;
 use crate::pod::{metrics, name, said};
-use crate::release::{LONG, Release};
+use crate::release::{LONG, Release, chart, render};
 use crate::row::{Row, Stage};
 use crate::rows::published_secrets::is_passing;
 use crate::wait::{boot_ms, eventually, let_time_pass};
 
-pub const ROWS: &[Row] = &[Row {
-    name: "K1-install",
-    shows: "one helm install with the defaults gives Ready pods, of which the Service reaches the leader, and uninstall leaves nothing",
-    stage: Stage::Together,
-    run: from_nothing,
-}];
+pub const ROWS: &[Row] = &[
+    Row {
+        name: "K1-names",
+        shows: "the documented install has the objects that the pages name",
+        stage: Stage::Together,
+        run: documented_names,
+    },
+    Row {
+        name: "K1-install",
+        shows: "one helm install with the defaults gives Ready pods, of which the Service reaches the leader, and uninstall leaves nothing",
+        stage: Stage::Together,
+        run: from_nothing,
+    },
+];
 
 /// All that can be published, in the mode that a new user gets.
 const PUBLISHED: [&str; 4] =
     ["app.port=8080", "publish.condition=true", "publish.events=true", "publish.lease=who-leads"];
+
+fn documented_names(cluster: &Cluster) {
+    let manifest = render(cluster, &chart(), &["my-app", "--set", "app.image=a,app.port=8080"]).expect("it renders");
+    for page in ["kubernetes", "kubernetes-tools", "observability", "reference/commands"] {
+        let text = std::fs::read_to_string(package().join(format!("docs/{page}.md"))).expect("the page is there");
+        let words = text.split([' ', '`', '\n']).filter_map(|word| word.split_once('/'));
+        // The host of an image has a dot.
+        for (kind, name) in words.filter(|(kind, name)| name.starts_with("my-app") && !kind.contains('.')) {
+            assert!(manifest.contains(&format!("\n  name: \"{name}\"\n")), "{page}: there is no {kind}/{name}");
+        }
+    }
+}
 
 fn from_nothing(cluster: &Cluster) {
     let release = Release::new(cluster, "k1", &PUBLISHED);

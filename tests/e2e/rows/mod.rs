@@ -13,6 +13,7 @@ mod image;
 mod injector;
 mod install;
 mod kinds;
+mod mishaps;
 mod monitoring_charts;
 mod network;
 mod nodes;
@@ -53,6 +54,7 @@ pub fn all() -> Vec<Row> {
         image::ROWS,
         injector::ROWS,
         install::ROWS,
+        mishaps::ROWS,
         monitoring_charts::ROWS,
         network::ROWS,
         nodes::ROWS,

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, package, succeed};
 use crate::figures::figure;
 use crate::release::{Release, chart, render};
+use crate::released::LAST;
 use crate::row::{Row, Stage};
 
 pub const ROWS: &[Row] = &[
@@ -28,14 +29,19 @@ pub const ROWS: &[Row] = &[
         stage: Stage::Together,
         run: values_reach_the_rules,
     },
+    Row {
+        name: "K10-monitoring",
+        shows: "the monitoring chart of the last release goes to this one and back, and its instanceSelector can change",
+        stage: Stage::Together,
+        run: from_the_last_release,
+    },
 ];
 
 const MONITORING: &str = "beside-monitoring";
 
 fn one_of_three_is_removed(cluster: &Cluster) {
     // Nobody has to lead for this.
-    let values =
-        ["redis.addresses={127.0.0.1:1}", "replicas=1", "wait.enabled=false", "monitoring.dashboards.enabled=true"];
+    let values = ["redis.addresses={127.0.0.1:1}", "replicas=0", "monitoring.dashboards.enabled=true"];
     let releases = ["beside-a", "beside-b"].map(|name| Release::new(cluster, name, &values));
     for release in &releases {
         release.install();
@@ -84,6 +90,48 @@ fn dashboards(cluster: &Cluster) -> BTreeMap<String, String> {
     files
 }
 
+/// A stand-in for the kind of Grafana's operator, with its rule that the selector cannot change.
+fn define_grafana_dashboards(cluster: &Cluster) {
+    let name = "grafanadashboards.grafana.integreatly.org";
+    let labels = json!({"type": "object", "additionalProperties": {"type": "string"}});
+    let selector = json!({"type": "object", "properties": {"matchLabels": labels},
+        "x-kubernetes-validations": [{"rule": "self == oldSelf"}]});
+    let spec = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true,
+        "properties": {"instanceSelector": selector}});
+    let version = json!({"name": "v1beta1", "served": true, "storage": true,
+        "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}});
+    let kind = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": name}, "spec": {"group": "grafana.integreatly.org", "scope": "Namespaced",
+        "names": {"kind": "GrafanaDashboard", "plural": "grafanadashboards"}, "versions": [version]}});
+    cluster.apply(&kind.to_string());
+    cluster.kubectl(&["wait", "--for=condition=Established", "crd", name, "--timeout=120s"]);
+}
+
+fn from_the_last_release(cluster: &Cluster) {
+    let [old, new] = [&LAST.root(), package()].map(|root| root.join("charts/redleader-monitoring"));
+    define_grafana_dashboards(cluster);
+    let mut release = Release::new(cluster, "k10-monitoring", &[]);
+    let select = |grafana: &str| format!("dashboards.operator.instanceSelector.grafana={grafana}");
+    let usual = "rules.enabled=false,clusterLabel=dc,commonLabels.team=night,dashboards.operator.enabled=true";
+    release.values = vec![usual.into(), select("a")];
+    let read = |field: &str| {
+        let path = format!("jsonpath={{.items[*].{field}}}");
+        cluster.kubectl(&["get", "cm,grafanadashboards", "-n", "k10-monitoring", "-l", "team=night", "-o", &path])
+    };
+    succeed("helm install", release.put("install", &old, &[]));
+    let before = read("metadata.uid");
+    for (chart, flags) in [(&new, &["--reuse-values"][..]), (&old, &[])] {
+        succeed("helm upgrade", release.put("upgrade", chart, flags));
+        assert_eq!(read("metadata.uid"), before, "the same objects");
+    }
+    for grafana in ["b", "c"] {
+        release.values.push(select(grafana));
+        succeed("another selector", release.put("upgrade", &new, &[]));
+        assert_eq!(read("spec.instanceSelector.matchLabels.grafana"), format!("{grafana} {grafana}"));
+    }
+    release.uninstall();
+}
+
 fn monitors_select_their_own(cluster: &Cluster) {
     let twice = package().join("tests/fixtures/two-monitors");
     let manifest = render(cluster, &twice, &["r"]).unwrap_or_else(|why| panic!("{why}"));
@@ -118,10 +166,17 @@ fn values_reach_the_rules(cluster: &Cluster) {
             &["m", "-s", "templates/rules.yaml", "--set", value],
         )
     };
+    let all = |values| render(cluster, &package().join("charts/redleader-monitoring"), &["m", "--set", values]);
+    let default = all("").expect("it renders");
+    assert!(
+        all("rules=null,dashboards=null").is_ok_and(|empty| empty == default),
+        "empty sections have their defaults"
+    );
     for (value, expected) in [
         ("clusterLabel=dc", "by (dc, namespace, lock)"),
         ("rules.runbookUrl=https://git.example/r/", ": https://git.example/r/docs/runbooks/RedleaderNoLeader.md\n"),
         ("rules.additionalRuleLabels.team=night", "team: night\n"),
+        ("rules.additionalRuleLabels.cluster=a,clusterLabel=dc", "cluster: a\n"),
         ("rules.severity.RedleaderNoLeader=page", "severity: page\n"),
         ("rules.for.RedleaderNodeDown=37m", "for: 37m\n"),
         ("rules.thresholds.elections=12", "redleader_elections:increase15m > 12\n"),
@@ -129,13 +184,16 @@ fn values_reach_the_rules(cluster: &Cluster) {
     ] {
         let manifest = rendered(value).unwrap_or_else(|why| panic!("{value}: {why}"));
         assert!(manifest.contains(expected), "{value}: {manifest}");
-        assert!(!rendered("clusterLabel=cluster").is_ok_and(|default| default.contains(expected)), "{value}");
+        assert!(!default.contains(expected), "{value}");
     }
     for (value, expected) in [
         ("rules.exclude={RedleaderNodesDown}", "rules.exclude: there is no rule RedleaderNodesDown"),
         ("rules.exclude={namespace_lock:redleader_leaders:count}", "leave out both or none"),
         ("rules.for.RedleaderNodesDown=1m", "rules.for: there is no alert RedleaderNodesDown"),
-        ("rules.for.RedleaderNodeDown=soon", "/rules/for/RedleaderNodeDown"),
+        ("rules.for.RedleaderNodeDown=soon", "rules.for.RedleaderNodeDown must be a duration"),
+        ("rules.additionalRuleLabels.namespace=shop", "rules.additionalRuleLabels.namespace: the rules tell"),
+        ("rules.additionalRuleLabels.node=a", "route by a label of your own"),
+        ("rules.additionalRuleLabels.dc=a,clusterLabel=dc", "externalLabels"),
         ("rules.labls.release=kps", "labls"),
     ] {
         let why = rendered(value).expect_err(value);

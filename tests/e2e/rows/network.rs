@@ -15,7 +15,7 @@ use crate::wait::eventually;
 
 pub const ROWS: &[Row] = &[Row {
     name: "K9-network",
-    shows: "with the network policy a release works, and nobody else reaches its nodes",
+    shows: "with the network policy a release works, and only those that it names reach its nodes",
     // It keeps to the node that stays, and leaves rules for the packets of all pods behind: no stage may follow.
     stage: Stage::Node,
     run: only_the_release,
@@ -47,7 +47,8 @@ fn only_the_release(cluster: &Cluster) {
 
     // An upgrade's errand reaches the nodes as well, or it would not end.
     let from = "networkPolicy.from[0].podSelector.matchLabels.may=scrape";
-    succeed("helm upgrade", release.upgrade(&[from, "podAnnotations.turn=2nd"], &[]));
+    let nodes_from = from.replace(".from", ".nodesFrom");
+    succeed("helm upgrade", release.upgrade(&[from, &nodes_from, "podAnnotations.turn=2nd"], &[]));
     eventually("all pods are new", LONG, || {
         let is_new = |pod: &Value| pod["metadata"]["annotations"]["turn"] == "2nd";
         (release.pods().len() == 2 && release.pods().iter().all(is_new)).then_some(())
@@ -64,7 +65,8 @@ fn only_the_release(cluster: &Cluster) {
     );
 }
 
-/// Who reaches whom, until it is so for all; with `anyone` who may read metrics is not limited.
+/// Who reaches whom, until it is so for all; with `anyone` who may read metrics is not limited, and
+/// without it the scraper shares the nodes.
 fn holds(release: &Release<'_>, anyone: bool) {
     let replicas = release.pods();
     let (one, other) = (name(&replicas[0]), &replicas[1]);
@@ -76,7 +78,11 @@ fn holds(release: &Release<'_>, anyone: bool) {
     ];
     let services = (0..3).map(|at| release.service_named(&format!("{}-node-{at}", release.name)));
     for node in nodes.iter().map(|node| address(node, 6379)).chain(services) {
-        table.extend([("stranger", node.clone(), false), ("scraper", node.clone(), false), (one.as_str(), node, true)]);
+        table.extend([
+            ("stranger", node.clone(), false),
+            ("scraper", node.clone(), !anyone),
+            (one.as_str(), node, true),
+        ]);
     }
     // A node asks nobody.
     let first = name(&nodes[0]);

@@ -18,7 +18,7 @@ pub const ROWS: &[Row] = &[
     },
     Row {
         name: "K4-nodes-rolled",
-        shows: "a rolling restart of the chart's own nodes costs no leadership",
+        shows: "a rolling restart of the chart's own nodes costs no leadership; their password ends with a line end",
         stage: Stage::Together,
         run: rolled,
     },
@@ -50,7 +50,12 @@ fn all_down(cluster: &Cluster) {
 }
 
 fn rolled(cluster: &Cluster) {
-    let (release, leader) = Release::up(cluster, "k4-roll", &["app.port=8080"], 3);
+    let release = Release::new(cluster, "k4-roll", &["app.port=8080", "nodes.existingSecret=saved"]);
+    // As a generator makes it, and an editor saves it.
+    let password = "--from-literal=password=\u{feff}#a+b/$c`=\r\n";
+    cluster.kubectl(&["create", "secret", "generic", "saved", "-n", &release.name, password]);
+    release.install();
+    let leader = release.settle(3);
     let token = release.leader_json(&leader).expect("it leads")["token"].clone();
     let before: Vec<String> = uids(&release);
     let began = boot_ms();
