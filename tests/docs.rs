@@ -209,14 +209,17 @@ fn the_rights_in_kubernetes_are_those_that_are_asked_for() {
     assert_eq!(table(RIGHTS, "| flag | rights |"), real);
 }
 
-/// Tests take the line from here, and users copy it: there is one.
+/// Tests take the line from the page of rights, and users copy it: on other pages only user and lock differ.
 #[test]
-fn the_line_with_the_rights_on_a_node_stands_in_one_place() {
-    let is_line = |line: &str| line.starts_with("ACL SETUSER ");
-    let lines = |page: &PathBuf| std::fs::read_to_string(page).unwrap().lines().filter(|line| is_line(line)).count();
-    let places: Vec<(PathBuf, usize)> = documents().into_iter().map(|page| (page.clone(), lines(&page))).collect();
-    let found: Vec<&(PathBuf, usize)> = places.iter().filter(|(_, count)| *count > 0).collect();
-    assert_eq!(found, [&(PathBuf::from(RIGHTS), 1)]);
+fn every_line_with_the_rights_on_a_node_allows_the_same_commands() {
+    let commands = |page: &PathBuf| -> Vec<String> {
+        let text = std::fs::read_to_string(page).unwrap();
+        let lines = text.lines().filter(|line| line.starts_with("ACL SETUSER "));
+        lines.map(|line| line.split_once("-@all").unwrap().1.to_owned()).collect()
+    };
+    let mut all: Vec<String> = documents().iter().flat_map(commands).collect();
+    all.dedup();
+    assert_eq!(all, commands(&PathBuf::from(RIGHTS)));
 }
 
 /// Commands in unit files and images are ones that the program takes.

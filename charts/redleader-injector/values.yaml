@@ -5,10 +5,14 @@
 mode: label
 # Namespaces whose pods may use mode `label`: their service accounts get the right to change the role of their pods.
 namespaces: []
+# Leave out the sidecar's user id everywhere, and not only in namespaces to which OpenShift has assigned ids.
+openshift: false
 
 global:
   # A registry for an image that names none, such as `registry.example/mirror`.
   imageRegistry: ""
+  # Secrets to pull the image with, by their names in the namespace of each pod.
+  imagePullSecrets: []
 
 image:
   # redleader's image, in a registry that your cluster pulls from.
@@ -23,7 +27,7 @@ image:
 redis:
   # The nodes: `HOST:PORT` or URLs, without passwords. Pods of every namespace have to find them by these names.
   addresses: []
-  # The ACL user.
+  # The ACL user; `redleader-$(POD_NAMESPACE)` is one for each namespace.
   username: ""
   # A Secret with the password, by its name in the namespace of each pod.
   existingSecret: ""
@@ -52,15 +56,24 @@ settings: {}
 # Set this for a single upgrade that changes the list of nodes by more than one, with all labelled pods stopped.
 allReplicasStopped: false
 
+monitoring:
+  podMonitor:
+    # Create one PodMonitor for the injected sidecars of all namespaces.
+    enabled: false
+    # Labels by which your Prometheus selects it.
+    labels: {}
+    # The scrape interval.
+    interval: 15s
+
 # Labels of every object of the chart.
 commonLabels: {}
 # Annotations of every object of the chart.
 commonAnnotations: {}
-# Resources of the sidecar.
+# Resources of the sidecar. Without a CPU limit here, they adapt to pods that have one.
 resources:
   requests: {cpu: 10m, memory: 16Mi}
   limits: {memory: 32Mi}
-# Its security context, which complies with Pod Security `restricted` in any pod. On OpenShift, set `runAsUser` to null.
+# Its security context, which complies with Pod Security `restricted` in any pod.
 securityContext:
   runAsNonRoot: true
   runAsUser: 65532

@@ -1,6 +1,7 @@
 {{/* What cannot work is refused here, with what to do. */}}
-{{- define "redleader-injector.checks" -}}
-{{- if semverCompare "<1.36.0-0" .Capabilities.KubeVersion.Version -}}
+{{- define "redleader-injector.checks" -}}{{- include "redleader.values" . -}}
+{{- /* Without a cluster Helm knows no kinds, and the version is only the one that it was built with. */}}
+{{- if and (.Capabilities.APIVersions.Has "apps/v1/Deployment") (semverCompare "<1.36.0-0" .Capabilities.KubeVersion.Version) -}}
 {{- fail (printf "this chart needs Kubernetes 1.36, and this is %s: use the Kustomize component instead, see deploy/README.md" .Capabilities.KubeVersion.Version) -}}
 {{- end -}}
 {{- if not .Values.redis.addresses -}}
@@ -8,6 +9,7 @@
 {{- end -}}
 {{- $known := dict "REDIS" "redis.addresses" "TTL" "ttl" "CLOCK_MARGIN" "clockMargin" "GRACE" "grace" "QUARANTINE" "quarantine" "REDIS_USERNAME" "redis.username" "REDIS_PASSWORD_FILE" "redis.existingSecret" -}}
 {{- range $name, $_ := .Values.settings -}}
+{{- if not (regexMatch "^REDLEADER_[A-Z_]+$" $name) }}{{ fail (printf "settings.%s must be a variable of redleader, in capitals and with REDLEADER_ in front" $name) }}{{ end -}}
 {{- $value := get $known (trimPrefix "REDLEADER_" $name) -}}
 {{- if $value }}{{ fail (printf "settings.%s is the chart's to write: use the value %s" $name $value) }}{{ end -}}
 {{- if eq $name "REDLEADER_LOCK" }}{{ fail "settings.REDLEADER_LOCK would be one lock for all apps: leave it out, since each pod's label names its lock" }}{{ end -}}
@@ -15,9 +17,13 @@
 {{- include "redleader-injector.checkRunning" . -}}
 {{- end -}}
 
-{{/* New pods contend with those that have the settings of the last upgrade. */}}
+{{/* New pods contend with those that have the settings of the policy, or of its copy if the policy is gone or has none. */}}
 {{- define "redleader-injector.checkRunning" -}}
-{{- $last := (lookup "v1" "ConfigMap" .Release.Namespace "redleader-injector" | default dict).data -}}
+{{- $kept := lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" "redleader-injected" -}}
+{{- $last := (lookup "v1" "ConfigMap" (dig "metadata" "annotations" "meta.helm.sh/release-namespace" .Release.Namespace $kept) "redleader-injector").data -}}
+{{- range ((lookup "admissionregistration.k8s.io/v1" "MutatingAdmissionPolicy" "" "redleader-injector").spec).variables -}}
+{{- if eq .name "settings" }}{{ $last = fromJson .expression }}{{ end -}}
+{{- end -}}
 {{- if and $last (not .Values.allReplicasStopped) -}}
 {{- $contenders := list -}}
 {{- range list $last (include "redleader-injector.data" . | fromJson) -}}

@@ -1,4 +1,5 @@
-{{/* The metadata of an object that running pods need after an uninstall. (dict "context" CONTEXT "name" NAME) */}}
-{{- define "redleader-injector.kept" -}}
-{{- include "redleader.metadata" (dict "context" .context "name" .name "global" true "annotations" (dict "helm.sh/resource-policy" "keep")) -}}
+{{/* The metadata of an object that running pods need after an uninstall: (list CONTEXT NAME) */}}
+{{- define "redleader-injector.kept" -}}{{- include "redleader.values" (first .) -}}
+{{- $kept := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false" "kustomize.toolkit.fluxcd.io/prune" "disabled" -}}
+{{- include "redleader.metadata" (dict "context" (first .) "name" (last .) "global" true "annotations" $kept) -}}
 {{- end -}}

@@ -1,44 +1,19 @@
-{{- $parts := include "redleader-injector.parts" (dict "context" . "mode" "label") | fromJson -}}
-# RBAC can only let accounts change all pods of their namespace. This limits it for every account that has no right to update
-# pods, which is one for other purposes.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata: {{- include "redleader-injector.kept" (dict "context" . "name" "redleader-roles") | nindent 2 }}
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods, pods/status]}
-  matchConditions:
-    - name: by-an-account-of-the-namespace
-      expression: request.userInfo.username.startsWith('system:serviceaccount:' + request.namespace + ':')
-    - name: with-no-other-right
-      expression: "!authorizer.group('').resource('pods').namespace(request.namespace).check('update').allowed()"
-  {{- include "redleader.guard" "request.userInfo.username.split(':')[3]" | nindent 2 }}
-{{- range .Values.namespaces }}
-{{- $name := printf "redleader-roles.%s" . }}
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata: {{- include "redleader-injector.kept" (dict "context" $ "name" $name) | nindent 2 }}
-spec:
-  policyName: redleader-roles
-  validationActions: [Deny]
-  matchResources:
-    namespaceSelector:
-      matchLabels: {kubernetes.io/metadata.name: {{ . | quote }}}
+{{- $label := dict "context" . "mode" "label" }}{{ include "redleader.addContext" $label -}}
+{{- $metadata := include "redleader-injector.kept" (list . "redleader-roles") -}}
+{{- include "redleader.limitFirst" (dict "context" . "policy" "first.redleader-roles") }}
+{{- include "redleader.limitPolicy" (dict "metadata" $metadata "accounts" (include "redleader.withoutOtherRight" .)) }}
+{{- range uniq .Values.namespaces }}
+{{- include "redleader.binding" (dict "metadata" (include "redleader-injector.kept" (list $ (print "redleader-roles." .))) "policy" "redleader-roles" "namespace" .) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata:
-  {{- include "redleader-injector.kept" (dict "context" $ "name" "redleader-roles") | nindent 2 }}
+metadata: {{- $metadata | nindent 2 }}
   namespace: {{ . | quote }}
-rules: {{- $parts.rules | trim | nindent 2 }}
+rules: {{- print (include "redleader.rules" $label) (include "redleader.mark" "first.redleader-roles") | trim | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata:
-  {{- include "redleader-injector.kept" (dict "context" $ "name" "redleader-roles") | nindent 2 }}
+metadata: {{- $metadata | nindent 2 }}
   namespace: {{ . | quote }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: redleader-roles}
 subjects:

@@ -1,25 +1,26 @@
-{{- $label := include "redleader-injector.injected" (dict "context" . "mode" "label") | fromJson -}}
-{{- $readiness := include "redleader-injector.injected" (dict "context" . "mode" "readiness") | fromJson -}}
+{{- $label := include "redleader-injector.parts" (dict "context" . "mode" "label") | fromJson -}}
+{{- $readiness := include "redleader-injector.parts" (dict "context" . "mode" "readiness") | fromJson -}}
+{{- $resources := $label.container.resources | default dict -}}
+{{- $security := $label.container.securityContext | default dict -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata: {{- include "redleader.metadata" (dict "context" . "name" "redleader-injector" "global" true) | nindent 2 }}
 spec:
-  paramKind: {apiVersion: v1, kind: ConfigMap}
-  failurePolicy: Fail
+  {{- include "redleader.matching" (list "CREATE" "pods" "") | nindent 2 }}
   reinvocationPolicy: IfNeeded
-  matchConstraints:
-    resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}
-    objectSelector:
-      matchExpressions: [{key: redleader.dev/inject, operator: Exists}]
   matchConditions:
+    # Another policy may add the label later, and only a policy that has matched is asked again.
+    - name: has-or-may-get-the-label
+      expression: >-
+        object.metadata.?labels[?'redleader.dev/inject'].hasValue() || request.namespace in {{ .Values.namespaces | toJson }}
     - name: has-no-sidecar
       expression: "!object.spec.?initContainers.orValue([]).exists(c, c.name == 'redleader')"
   variables:
-    - {name: data, expression: "params.?data.orValue({})"}
+    # Not parameters from a ConfigMap: an API server stops watching those for good when a policy with such parameters goes.
+    - {name: settings, expression: {{ include "redleader-injector.data" . | quote }}}
     - {name: annotations, expression: "object.metadata.?annotations.orValue({})"}
     - name: mode
-      expression: variables.annotations[?'redleader.dev/mode'].orValue(variables.data[?'mode'].orValue('label'))
+      expression: variables.annotations[?'redleader.dev/mode'].orValue(variables.settings.mode)
     - name: lock
       expression: >-
         variables.annotations[?'redleader.dev/REDLEADER_LOCK'].orValue(
@@ -27,9 +28,10 @@ spec:
     - name: port
       expression: >-
         variables.annotations[?'redleader.dev/REDLEADER_LISTEN'].orValue(
-        variables.data[?'REDLEADER_LISTEN'].orValue(':9797')).find('[0-9]+$')
+        variables.settings[?'REDLEADER_LISTEN'].orValue(':9797')).find('[0-9]+$')
     - name: account
       expression: "object.spec.?serviceAccountName.orValue('') == '' ? 'default' : object.spec.serviceAccountName"
+    - {name: asked, expression: "['cpu', 'memory'].filter(k, 'redleader.dev/' + k in variables.annotations)"}
     # Why there can be no sidecar. The policy redleader-injected reports it.
     - name: fault
       expression: >-
@@ -37,12 +39,12 @@ spec:
         ? 'the label redleader.dev/inject has no value: it names the lock'
         : !(variables.mode in ['label', 'readiness'])
         ? 'the mode is ' + variables.mode + ': set the annotation redleader.dev/mode to label or readiness'
-        : variables.data[?'image'].orValue('') == ''
-        ? 'the ConfigMap {{ .Release.Namespace }}/redleader-injector has no image'
-        : variables.data[?'REDLEADER_REDIS'].orValue('') == '' && !('redleader.dev/REDLEADER_REDIS' in variables.annotations)
-        ? 'the ConfigMap {{ .Release.Namespace }}/redleader-injector has no REDLEADER_REDIS'
+        : variables.lock.replace('$(POD_NAMESPACE)', '').contains('$(')
+        ? 'the annotation redleader.dev/REDLEADER_LOCK has $( in it, which can become another lock in each pod: write the name out'
         : variables.port == ''
         ? 'REDLEADER_LISTEN has no port: use :9797'
+        : variables.asked.exists(k, !isQuantity(variables.annotations['redleader.dev/' + k]))
+        ? 'the annotations redleader.dev/cpu and redleader.dev/memory take quantities, such as 100m and 32Mi'
         : variables.mode == 'label' && !authorizer.serviceAccount(request.namespace, variables.account)
         .group('').resource('pods').namespace(request.namespace).check('patch').allowed()
         ? 'the account ' + variables.account + ' may not patch pods, as mode label needs: add ' + request.namespace
@@ -51,47 +53,72 @@ spec:
     # Variables whose defaults follow from the mode.
     - name: defaults
       expression: >-
-        variables.mode == 'label' ? {{ toJson $label.own }} : {{ toJson $readiness.own }}
+        variables.mode == 'label' ? {{ toJson $label.settings }} : {{ toJson $readiness.settings }}
     # In mode readiness the sidecar cannot read its pod, so it gets the ports of the first container.
     - name: ports
       expression: >-
-        variables.mode == 'label' || variables.data[?'REDLEADER_APP_DETECT'].orValue('') != 'on' ? ''
+        variables.mode == 'label' || variables.settings[?'REDLEADER_APP_DETECT'].orValue('') != 'on' ? ''
         : object.spec.containers[0].?ports.orValue([]).filter(p, p.?protocol.orValue('TCP') != 'SCTP')
         .map(p, string(p.containerPort)).join(',')
+    # For each variable, the first of these that has it counts.
+    - name: layers
+      expression: >-
+        [variables.annotations.transformMapEntry(k, v, k.startsWith('redleader.dev/REDLEADER_'), {k.substring(14): string(v)}),
+        {'REDLEADER_LOCK': string(variables.lock), ?'REDLEADER_APP_DETECT': optional.ofNonZeroValue(string(variables.ports))},
+        variables.settings, variables.defaults]
     - name: env
       expression: >-
-        [dyn({'name': dyn('REDLEADER_LOCK'), 'value': dyn(variables.lock)})]
-        + (variables.defaults.filter(k, !(k in variables.data))
-        + variables.data.filter(k, k.startsWith('REDLEADER_') && k != 'REDLEADER_LOCK'))
-        .filter(k, !('redleader.dev/' + k in variables.annotations))
-        .map(k, dyn({'name': dyn(k), 'value': dyn(k == 'REDLEADER_APP_DETECT' && variables.ports != ''
-        ? variables.ports : variables.data[?k].orValue(variables.defaults[?k].orValue('')))}))
-        + variables.annotations.filter(k, k.startsWith('redleader.dev/REDLEADER_') && k != 'redleader.dev/REDLEADER_LOCK')
-        .map(k, dyn({'name': dyn(k.substring(14)), 'value': dyn(variables.annotations[k])}))
+        variables.layers.reverse().map(layer, layer.map(k, k.startsWith('REDLEADER_'), string(k)).sort()).flatten().distinct()
+        .map(k, dyn({'name': dyn(k), 'value': dyn(variables.layers.filter(layer, k in layer)[0][k])}))
+    # As `redleader.resources`. A pod with resources of its own shares them with the sidecar.
+    - name: usual
+      expression: >-
+        object.spec.?resources.?requests.hasValue() || object.spec.?resources.?limits.hasValue() ? dyn({})
+        {{- if and $resources (not ($resources.limits).cpu) }}
+        : object.spec.containers.all(c, c.?resources.?limits[?'cpu'].hasValue())
+        ? dyn({{ include "redleader.fixedResources" $resources | fromJson | include "redleader-injector.cel" }})
+        {{- end }}
+        : dyn({{ include "redleader-injector.cel" $resources }})
+    - name: resources
+      expression: >-
+        ['requests', 'limits'].transformMapEntry(i, part, {part:
+        (variables.usual[?part].orValue({}).filter(k, !(k in variables.asked)) + variables.asked).transformMapEntry(j, k,
+        {k: k in variables.asked ? dyn(variables.annotations['redleader.dev/' + k]) : variables.usual[part][k]})})
+    # OpenShift chooses the ids from a range that it notes on the namespace.
+    - name: securityContext
+      expression: >-
+        namespaceObject.metadata.?annotations[?'openshift.io/sa.scc.uid-range'].hasValue()
+        ? dyn({{ omit $security "runAsUser" "runAsGroup" | include "redleader-injector.cel" }})
+        : dyn({{ include "redleader-injector.cel" $security }})
     - name: sidecar
       expression: >-
-        {{ include "redleader-injector.byMode" (list $label.container $readiness.container) }}
+        variables.mode == 'label' ? {{ include "redleader-injector.container" $label }}
+        : {{ include "redleader-injector.container" $readiness }}
     - name: volumes
       expression: >-
-        {{ include "redleader-injector.byMode" (list $label.volumes $readiness.volumes) }}
+        variables.mode == 'label' ? {{ include "redleader-injector.cel" $label.volumes }}
+        : {{ include "redleader-injector.cel" $readiness.volumes }}
   mutations:
     - patchType: JSONPatch
       jsonPatch:
         expression: >-
-          variables.fault != ''
+          !object.metadata.?labels[?'redleader.dev/inject'].hasValue() ? []
+          : variables.fault != ''
           ? (has(object.metadata.annotations) ? [] : [JSONPatch{op: 'add', path: '/metadata/annotations', value: {}}])
           + [JSONPatch{op: 'add', path: '/metadata/annotations/redleader.dev~1fault', value: variables.fault}]
           : (has(object.spec.initContainers) ? [] : [JSONPatch{op: 'add', path: '/spec/initContainers', value: []}])
           + [JSONPatch{op: 'add', path: '/spec/initContainers/0', value: variables.sidecar}]
           + (has(object.spec.volumes) ? [] : [JSONPatch{op: 'add', path: '/spec/volumes', value: []}])
           + variables.volumes.map(v, JSONPatch{op: 'add', path: '/spec/volumes/-', value: v})
+          {{- with .Values.imagePullSecrets }}
+          + (has(object.spec.imagePullSecrets) ? [] : [JSONPatch{op: 'add', path: '/spec/imagePullSecrets', value: []}])
+          + {{ toJson . }}.filter(s, !object.spec.?imagePullSecrets.orValue([]).exists(own, own.?name.orValue('') == s.name))
+          .map(s, JSONPatch{op: 'add', path: '/spec/imagePullSecrets/-', value: s})
+          {{- end }}
           + (object.spec.?terminationGracePeriodSeconds.orValue(30) >= {{ int64 $label.grace }} ? []
           : [JSONPatch{op: 'add', path: '/spec/terminationGracePeriodSeconds', value: {{ int64 $label.grace }}}])
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding
 metadata: {{- include "redleader.metadata" (dict "context" . "name" "redleader-injector" "global" true) | nindent 2 }}
-spec:
-  policyName: redleader-injector
-  # Without the ConfigMap no sidecar is added, and the policy redleader-injected refuses the pod.
-  paramRef: {name: redleader-injector, namespace: {{ .Release.Namespace | quote }}, parameterNotFoundAction: Allow}
+spec: {policyName: redleader-injector}

@@ -1,22 +1,13 @@
 # Without its sidecar, a pod would work beside the leader. This policy stays after an uninstall.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata: {{- include "redleader-injector.kept" (dict "context" . "name" "redleader-injected") | nindent 2 }}
+metadata: {{- include "redleader-injector.kept" (list . "redleader-injected") | nindent 2 }}
 spec:
-  failurePolicy: Fail
-  matchConstraints:
-    resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}
-    objectSelector:
-      matchExpressions: [{key: redleader.dev/inject, operator: Exists}]
+  {{- include "redleader.matching" (list "CREATE" "pods" "matchExpressions: [{key: redleader.dev/inject, operator: Exists}]") | nindent 2 }}
   validations:
     - expression: "object.spec.?initContainers.orValue([]).exists(c, c.name == 'redleader')"
       messageExpression: >-
         'the pod has the label redleader.dev/inject and gets no redleader: '
         + object.metadata.?annotations[?'redleader.dev/fault'].orValue(
-        'install the chart redleader-injector with its ConfigMap, or remove the label')
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata: {{- include "redleader-injector.kept" (dict "context" . "name" "redleader-injected") | nindent 2 }}
-spec: {policyName: redleader-injected, validationActions: [Deny]}
+        'install the chart redleader-injector, or remove the label; if a policy or webhook adds the label, list the namespace in the value namespaces')
+{{- include "redleader.binding" (dict "metadata" (include "redleader-injector.kept" (list . "redleader-injected")) "policy" "redleader-injected") }}

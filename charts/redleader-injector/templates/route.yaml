@@ -1,15 +1,10 @@
 # A Service with the label reaches the leader only, whatever its chart writes. This policy stays after an uninstall.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
-metadata: {{- include "redleader-injector.kept" (dict "context" . "name" "redleader-route") | nindent 2 }}
+metadata: {{- include "redleader-injector.kept" (list . "redleader-route") | nindent 2 }}
 spec:
-  failurePolicy: Fail
+  {{- include "redleader.matching" (list "CREATE, UPDATE" "services" "matchLabels: {redleader.dev/route: leader}") | nindent 2 }}
   reinvocationPolicy: IfNeeded
-  matchConstraints:
-    resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [services]}
-    objectSelector:
-      matchLabels: {redleader.dev/route: leader}
   matchConditions:
     - {name: has-a-selector, expression: has(object.spec.selector)}
   mutations:
@@ -19,5 +14,5 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding
-metadata: {{- include "redleader-injector.kept" (dict "context" . "name" "redleader-route") | nindent 2 }}
+metadata: {{- include "redleader-injector.kept" (list . "redleader-route") | nindent 2 }}
 spec: {policyName: redleader-route}

@@ -1,6 +1,7 @@
 {{- include "redleader-injector.checks" . -}}
-# What the sidecar of each new pod gets. Every key that begins with REDLEADER_ becomes a variable.
+# A copy of the settings in the policy, which an install after an uninstall is compared with. An edit changes no pod.
 apiVersion: v1
 kind: ConfigMap
-metadata: {{- include "redleader.metadata" (dict "context" . "name" "redleader-injector") | nindent 2 }}
+metadata: {{- include "redleader-injector.kept" (list . "redleader-injector") | nindent 2 }}
+  namespace: {{ .Release.Namespace | quote }}
 data: {{- include "redleader-injector.data" . | fromJson | toYaml | nindent 2 }}

@@ -1,10 +1,10 @@
-{{/* The sidecar for workloads that no chart of ours renders: its settings are apart from it, in a ConfigMap. */}}
+{{/* The sidecar for workloads that no chart of ours renders, with its settings apart from it. */}}
 
 {{/*
 Makes a context for the other templates, with a chart's values over the defaults of this library:
 (dict "context" CONTEXT "mode" MODE). It renders nothing, and puts the rest into that dict.
 */}}
-{{- define "redleader.addContext" -}}
+{{- define "redleader.addContext" -}}{{- include "redleader.values" .context -}}
 {{- $own := omit .context.Values "redleader-lib" -}}
 {{- $all := mergeOverwrite (index .context.Values "redleader-lib" | deepCopy) (deepCopy $own) -}}
 {{- $_ := set $all "mode" .mode -}}
@@ -12,9 +12,7 @@ Makes a context for the other templates, with a chart's values over the defaults
 {{- /* Here null stands for nothing, and not for the default. */}}
 {{- range $key := list "resources" "securityContext" }}{{ $_ := set $all $key (get $own $key) }}{{ end -}}
 {{- $_ := set . "Values" $all -}}
-{{- $_ := set . "Release" .context.Release -}}
-{{- $_ := set . "Chart" .context.Chart -}}
-{{- $_ := set . "Capabilities" .context.Capabilities -}}
+{{- range list "Release" "Chart" "Capabilities" "RedleaderChecked" }}{{ $_ := set $ . (get $.context .) }}{{ end -}}
 {{- /* No workload of the release has a mode or a lock to compare with. */}}
 {{- $_ := set . "RedleaderRunning" "{}" -}}
 {{- end -}}

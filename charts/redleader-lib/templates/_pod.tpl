@@ -1,15 +1,6 @@
-{{/*
-The parts of a pod. A chart of your own takes them so:
-  spec:
-    automountServiceAccountToken: false
-    serviceAccountName: {{ include "redleader.serviceAccountName" $ctx }}
-    terminationGracePeriodSeconds: {{ include "redleader.terminationGracePeriodSeconds" $ctx }}
-    {{- include "redleader.readinessGates" $ctx | nindent 4 }}
-    initContainers: {{- include "redleader.sidecar" $ctx | nindent 6 }}
-    volumes: {{- include "redleader.volumes" $ctx | nindent 6 }}
-*/}}
+{{/* The parts of a pod. tests/fixtures/own-chart shows how a chart of your own takes them. */}}
 
-{{- define "redleader.terminationGracePeriodSeconds" -}}
+{{- define "redleader.terminationGracePeriodSeconds" -}}{{- include "redleader.values" . -}}
 {{- $needed := include "redleader.terminationNeeded" . | int64 -}}
 {{- $given := .Values.terminationGracePeriodSeconds | int64 -}}
 {{- if lt $given $needed -}}
@@ -19,7 +10,7 @@ The parts of a pod. A chart of your own takes them so:
 {{- end -}}
 
 {{/* Probes, ports and the hook of whichever container runs `redleader run`. */}}
-{{- define "redleader.probes" -}}
+{{- define "redleader.probes" -}}{{- include "redleader.values" . -}}
 ports:
   - {name: redleader, containerPort: {{ include "redleader.port" . }}, protocol: TCP}
   {{- if .Values.wrap.enabled }}
@@ -50,9 +41,9 @@ lifecycle:
       command: [{{ include "redleader.binary" . }}, drain]
 {{- end -}}
 
-{{- define "redleader.binary" -}}{{ ternary "/run/redleader/bin/redleader" "/redleader" .Values.wrap.enabled }}{{- end -}}
+{{- define "redleader.binary" -}}{{- include "redleader.values" . -}}{{ ternary "/run/redleader/bin/redleader" "/redleader" .Values.wrap.enabled }}{{- end -}}
 
-{{- define "redleader.mounts" -}}
+{{- define "redleader.mounts" -}}{{- include "redleader.values" . -}}
 {{- include "redleader.nodesMounts" . }}
 {{- if or (include "redleader.publishes" .) (and .Values.wrap.enabled .Values.app.serviceAccountToken) }}
 {{ include "redleader.tokenMount" . }}
@@ -67,7 +58,7 @@ lifecycle:
 {{- end -}}
 
 {{/* Where the leadership file is: for redleader's container, and for yours that reads it. */}}
-{{- define "redleader.leadershipMount" -}}
+{{- define "redleader.leadershipMount" -}}{{- include "redleader.values" . -}}
 {{- with .Values.leadershipFile }}
 - {name: redleader-leadership, mountPath: {{ dir . | quote }}}
 {{- end }}
@@ -77,7 +68,7 @@ lifecycle:
 The entry of initContainers: the sidecar, which starts before the app and ends after it, or under wrap.enabled the
 container that puts the binary where the app's container finds it.
 */}}
-{{- define "redleader.sidecar" -}}
+{{- define "redleader.sidecar" -}}{{- include "redleader.values" . -}}
 {{- if .Values.wrap.enabled }}
 - name: redleader-install
   {{- include "redleader.imageLines" . | nindent 2 }}
@@ -100,13 +91,28 @@ imagePullPolicy: {{ . }}
 {{- with .Values.securityContext }}
 securityContext: {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .Values.resources }}
+{{- with include "redleader.resources" . | fromJson }}
 resources: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
+{{/* As JSON. Beside an app with a CPU limit, a container without one costs the class Guaranteed, and a quota on limits refuses it. */}}
+{{- define "redleader.resources" -}}
+{{- $own := .Values.resources | default dict -}}
+{{- $isFixed := and $own (not ($own.limits).cpu) ((.Values.app.resources).limits).cpu -}}
+{{- if $isFixed }}{{ include "redleader.fixedResources" $own }}{{ else }}{{ toJson $own }}{{ end -}}
+{{- end -}}
+
+{{/* These resources with limits on CPU and memory, and requests as high. Less than 100m would delay extends. */}}
+{{- define "redleader.fixedResources" -}}
+{{- $cpu := (.requests).cpu | default "0" | toString -}}
+{{- $isLittle := lt (trimSuffix "m" $cpu | float64) (ternary 100.0 0.1 (hasSuffix "m" $cpu)) -}}
+{{- $fixed := dict "cpu" (ternary "100m" $cpu $isLittle) "memory" ((.limits).memory | default (.requests).memory | default "32Mi") -}}
+{{- mergeOverwrite (deepCopy .) (dict "requests" $fixed "limits" $fixed) | toJson -}}
+{{- end -}}
+
 {{/* A container with redleader in it, for the sidecar, or for a pod that has nothing else. */}}
-{{- define "redleader.container" -}}
+{{- define "redleader.container" -}}{{- include "redleader.values" . -}}
 name: redleader
 {{ include "redleader.imageLines" . }}
 args: [run]
@@ -117,7 +123,7 @@ volumeMounts: {{- . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
-{{- define "redleader.volumes" -}}
+{{- define "redleader.volumes" -}}{{- include "redleader.values" . -}}
 {{- include "redleader.nodesVolumes" . }}
 {{- if .Values.wrap.enabled }}
 - name: redleader-bin

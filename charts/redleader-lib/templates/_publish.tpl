@@ -65,7 +65,7 @@
 {{- end -}}
 
 {{/* ServiceAccount, Role and RoleBinding. Nothing is bound where nothing is published. */}}
-{{- define "redleader.access" -}}
+{{- define "redleader.access" -}}{{- include "redleader.values" . -}}
 {{- if .Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
@@ -75,7 +75,7 @@ metadata:
 automountServiceAccountToken: false
 ---
 {{- end }}
-{{- $rules := include "redleader.rules" . -}}
+{{- $rules := print (include "redleader.rules" .) (.RedleaderMark | default "") -}}
 {{- with .Values.rbac.rules }}{{ $rules = printf "%s\n%s" $rules (toYaml .) }}{{ end -}}
 {{- if and .Values.rbac.create (trim $rules) }}
 {{- $name := include "redleader.fullname" . -}}

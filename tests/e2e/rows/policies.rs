@@ -62,7 +62,7 @@ fn admission_policy(cluster: &Cluster) {
     });
     for kind in ["validatingadmissionpolicies", "validatingadmissionpolicybindings"] {
         let left = cluster.list(&format!("/apis/admissionregistration.k8s.io/v1/{kind}"));
-        let left: Vec<String> = left.iter().map(name).filter(|name| name.contains("-k9-")).collect();
+        let left: Vec<String> = left.iter().map(name).filter(|name| name.starts_with("redleader-k9-")).collect();
         assert!(left.is_empty(), "uninstall leaves {left:?} in the cluster");
     }
 }
@@ -87,11 +87,16 @@ pub fn under_policy<'a>(cluster: &'a Cluster, name: &str, values: &[&str], polic
     let requests = asked(&audit::log(cluster), name, name);
     let without_right: Vec<_> = requests.iter().filter(|(_, code)| matches!(code, 401 | 403)).collect();
     assert!(without_right.is_empty(), "{name}: {without_right:?}");
-    assert_eq!(denied(&release, policy, "?timeout="), [""; 0], "what redleader asks for");
+    assert_eq!(denied_by_either(&release, policy, "?timeout="), [""; 0], "what redleader asks for");
     let changes = requests.iter().filter(|(what, _)| what.starts_with("patch pods")).count();
     figure(&format!("{name} requests"), &format!("{changes} changes of pods in 3 leaderships, none refused"));
     assert!(changes >= 9, "{requests:?}");
     release
+}
+
+/// The API server names only one of a policy and its hook.
+fn denied_by_either(release: &Release<'_>, policy: &str, query: &str) -> Vec<String> {
+    [denied(release, policy, query), denied(release, &format!("first.{policy}"), query)].concat()
 }
 
 /// A policy takes effect a moment after it is there. What the API server's own check of its types says is nothing.
@@ -203,7 +208,8 @@ fn of_other_pods<'a>(leader: &'a str, standby: &'a str, foreign: &'a str) -> Vec
     ]
 }
 
-/// All that the account's rights reach, tried with the token of one of its pods, and once more without this binding.
+/// All that the account's rights reach, tried with the token of one of its pods, and once more without this binding
+/// and that of the hook.
 pub fn nothing_else(release: &Release<'_>, policy: &str, binding: &str) {
     let (leader, standbys) = leader_and_standbys(release);
     let foreign = format!("{}-nodes-0", release.name);
@@ -223,9 +229,9 @@ pub fn nothing_else(release: &Release<'_>, policy: &str, binding: &str) {
     }
     // It is about this account only.
     holds(release, ADMIN, &(own, "", label("example", "x"), ""));
-    assert!(!denied(release, policy, "?dryRun=").is_empty(), "the audit log tells what is denied");
+    assert!(!denied_by_either(release, policy, "?dryRun=").is_empty(), "the audit log tells what is denied");
     let refused: Vec<&Trial<'_>> = trials.iter().filter(|(.., clause)| !clause.is_empty()).collect();
-    release.cluster.kubectl(&["delete", "validatingadmissionpolicybinding", binding]);
+    release.cluster.kubectl(&["delete", "validatingadmissionpolicybinding", binding, &format!("first.{policy}")]);
     eventually("the policy is out of force", LONG, || {
         attempt(release, &token, refused[0].0, refused[0].1, &refused[0].2).ok()
     });

@@ -1,0 +1,13 @@
+# Defaults and rules of the values that only this chart has. The others, and the format, are in the library's _rules.tpl.
+
+defaults:
+  mode: label
+  namespaces: []
+  monitoring:
+    podMonitor: {enabled: false, interval: 15s}
+
+rules:
+  - {values: [mode], oneOf: [label, readiness]}
+  - {form: namespace, values: ["namespaces[]"]}
+  - {form: duration, values: [monitoring.podMonitor.interval]}
+  - {form: label, values: [monitoring.podMonitor.labels.*]}

@@ -1,0 +1,66 @@
+//! The injector as its README installs and removes it.
+
+use std::path::{Path, PathBuf};
+use std::process::Output;
+
+use serde_json::{Value, json};
+
+use super::pods::{admitted, pod, refused};
+use crate::cluster::{Cluster, IMAGE, package, succeed};
+use crate::release::{LONG, Release};
+use crate::released::tag;
+use crate::wait::eventually;
+
+/// Chart, release and policy.
+pub const INJECTOR: &str = "redleader-injector";
+
+/// The chart of this checkout.
+pub fn chart() -> PathBuf {
+    package().join("charts").join(INJECTOR)
+}
+
+/// The README's block of code that begins so.
+pub fn documented(beginning: &str) -> String {
+    let readme = std::fs::read_to_string(chart().join("README.md")).expect("a README");
+    let from = readme.find(&format!("\n{beginning}")).expect("it has the command");
+    readme[from..].split("```").next().expect("it ends").trim().replace('\\', " ")
+}
+
+/// The value for so many of the nodes of a release.
+pub fn addresses(nodes: &Release<'_>, count: u8) -> String {
+    let all: Vec<String> = (0..count).map(|number| format!("{0}-node-{number}.{0}:6379", nodes.name)).collect();
+    format!("--set=redis.addresses={{{}}}", all.join(","))
+}
+
+/// `helm install NAME` or `helm upgrade NAME` for the nodes of a release, and the pods of its namespace.
+pub fn put(nodes: &Release<'_>, what: [&str; 2], chart: &Path, flags: &[&str]) -> Output {
+    let (namespace, image) = (&nodes.name, IMAGE.split_once(':').expect("it has a tag").0);
+    let mut helm = nodes.cluster.command("helm");
+    helm.args(what).arg(chart).args(["--disable-openapi-validation", "-n", namespace, &addresses(nodes, 3)]);
+    helm.arg(format!("--set=image.repository={image},{},image.pullPolicy=Never,ttl=6s", tag(IMAGE)));
+    helm.arg(format!("--set=redis.existingSecret={namespace}-nodes,namespaces={{{namespace}}}"));
+    helm.args(flags).output().expect("helm is in the cache")
+}
+
+/// Installs it, and waits until its policies are in force.
+pub fn install(nodes: &Release<'_>, chart: &Path, flags: &[&str]) {
+    succeed("install", put(nodes, ["install", INJECTOR], chart, flags));
+    refused(nodes.cluster, "default", &pod(Some("x"), &json!({})), "add default to the value namespaces");
+}
+
+/// Waits until this is true of the init containers of a new pod.
+#[track_caller]
+pub fn injects(nodes: &Release<'_>, is_so: impl Fn(&Value) -> bool) {
+    eventually("a new pod gets such a sidecar", LONG, || {
+        admitted(nodes.cluster, &nodes.name, &pod(Some("x"), &json!({}))).ok().filter(|it| it.is_array() && is_so(it))
+    });
+}
+
+/// Takes away what the injector leaves for running pods.
+pub fn clean(cluster: &Cluster) {
+    let said = cluster.kubectl(&documented("kubectl delete").split_whitespace().skip(1).collect::<Vec<_>>());
+    assert!(said.contains("redleader-injected") && said.contains("redleader-roles"), "{said}");
+    eventually("its policies are out of force", LONG, || {
+        admitted(cluster, "default", &pod(Some("x"), &json!({}))).ok()
+    });
+}
