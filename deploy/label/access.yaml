@@ -1,15 +1,17 @@
 # Written by UPDATE=1 tests/run e2e component-files
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: {name: redleader}
+metadata: {name: "redleader"}
 rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: ["get","watch","patch"]
+  # A mark for an admission policy. It grants nothing: no pod can have this name.
+  - {apiGroups: [""], resources: [pods], resourceNames: ["limited-by:redleader-limits"], verbs: [update]}
 ---
 # The pods' account. Kustomize writes its namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: {name: redleader}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: redleader}
+metadata: {name: "redleader"}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: "redleader"}
 subjects: [{kind: ServiceAccount, name: default, namespace: default}]

@@ -1,7 +1,7 @@
 # Written by UPDATE=1 tests/run e2e component-files
 apiVersion: batch/v1
 kind: CronJob
-metadata: {name: my-app}
+metadata: {name: my-app, annotations: {redleader.dev/sidecar-in: jobTemplate}}
 spec:
   jobTemplate:
     spec:
@@ -25,9 +25,9 @@ spec:
                     fieldPath: metadata.uid
               envFrom:
               - configMapRef:
-                  name: redleader-defaults
+                  name: "redleader-defaults"
               - configMapRef:
-                  name: redleader
+                  name: "redleader"
               image: redleader:0.3.0
               lifecycle:
                 preStop:
@@ -92,7 +92,7 @@ spec:
                 items:
                 - key: password
                   path: password
-                secretName: redleader
+                secretName: "redleader"
             - name: redleader-token
               projected:
                 defaultMode: 292

@@ -1,7 +1,7 @@
 # Written by UPDATE=1 tests/run e2e component-files
 apiVersion: apps/v1
 kind: Deployment
-metadata: {name: my-app}
+metadata: {name: my-app, annotations: {redleader.dev/sidecar-in: template}}
 spec:
   template:
     spec:
@@ -23,9 +23,9 @@ spec:
                 fieldPath: metadata.uid
           envFrom:
           - configMapRef:
-              name: redleader-defaults
+              name: "redleader-defaults"
           - configMapRef:
-              name: redleader
+              name: "redleader"
           image: redleader:0.3.0
           lifecycle:
             preStop:
@@ -90,7 +90,7 @@ spec:
             items:
             - key: password
               path: password
-            secretName: redleader
+            secretName: "redleader"
         - name: redleader-token
           projected:
             defaultMode: 292

@@ -1,7 +1,7 @@
 # Written by UPDATE=1 tests/run e2e component-files
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: redleader-defaults}
+metadata: {name: "redleader-defaults"}
 data:
   REDLEADER_APP_DETECT: "on"
   REDLEADER_CLOCK_MARGIN: 10%

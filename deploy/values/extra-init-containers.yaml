@@ -18,9 +18,9 @@ extraInitContainers:
           fieldPath: metadata.uid
     envFrom:
     - configMapRef:
-        name: redleader-defaults
+        name: "redleader-defaults"
     - configMapRef:
-        name: redleader
+        name: "redleader"
     image: redleader:0.3.0
     lifecycle:
       preStop:
@@ -85,7 +85,7 @@ extraVolumes:
       items:
       - key: password
         path: password
-      secretName: redleader
+      secretName: "redleader"
   - name: redleader-token
     projected:
       defaultMode: 292

@@ -1,0 +1,75 @@
+# Written by UPDATE=1 tests/run e2e component-files
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: redleader-limits
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods, pods/status], scope: Namespaced}
+  matchConditions:
+    - {name: by-a-limited-account, expression: "request.userInfo.username.startsWith('system:serviceaccount:' + request.namespace + ':') && !authorizer.group('').resource('pods').namespace(request.namespace).check('update').allowed() && authorizer.group('').resource('pods').namespace(request.namespace).name('limited-by:redleader-limits').check('update').allowed()"}
+  variables:
+    - name: own
+      expression: >-
+        object.metadata.name in request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([])
+    - {name: labels, expression: "object.metadata.?labels.orValue({})"}
+    - {name: oldLabels, expression: "oldObject.metadata.?labels.orValue({})"}
+    - {name: annotations, expression: "object.metadata.?annotations.orValue({})"}
+    - {name: oldAnnotations, expression: "oldObject.metadata.?annotations.orValue({})"}
+    - {name: role, expression: "variables.labels[?'redleader.dev/role'].orValue('')"}
+    - {name: oldRole, expression: "variables.oldLabels[?'redleader.dev/role'].orValue('')"}
+    - {name: token, expression: "variables.annotations[?'redleader.dev/token'].orValue('')"}
+    - {name: oldToken, expression: "variables.oldAnnotations[?'redleader.dev/token'].orValue('')"}
+    - {name: cost, expression: "variables.annotations[?'controller.kubernetes.io/pod-deletion-cost'].orValue('')"}
+    - {name: oldCost, expression: "variables.oldAnnotations[?'controller.kubernetes.io/pod-deletion-cost'].orValue('')"}
+    - {name: status, expression: dyn(object.status)}
+    - {name: oldStatus, expression: dyn(oldObject.status)}
+    - name: ours
+      expression: "object.status.?conditions.orValue([]).filter(c, c.type == 'redleader.dev/leader')"
+    - name: oldOurs
+      expression: "oldObject.status.?conditions.orValue([]).filter(c, c.type == 'redleader.dev/leader')"
+  validations:
+    - expression: >-
+        variables.labels.all(k, k == 'redleader.dev/role' || (k in variables.oldLabels && variables.labels[k] == variables.oldLabels[k]))
+        && variables.oldLabels.all(k, k == 'redleader.dev/role' || k in variables.labels)
+      message: redleader's account may change no label but redleader.dev/role
+    - expression: >-
+        variables.annotations.all(k, k in ['redleader.dev/token', 'controller.kubernetes.io/pod-deletion-cost']
+        || (k in variables.oldAnnotations && variables.annotations[k] == variables.oldAnnotations[k]))
+        && variables.oldAnnotations.all(k, k in ['redleader.dev/token', 'controller.kubernetes.io/pod-deletion-cost'] || k in variables.annotations)
+      message: redleader's account may change no annotation but its token and the deletion cost
+    - expression: >-
+        object.spec == oldObject.spec
+        && object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([])
+        && object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([])
+      message: redleader's account may change nothing of a pod but its role
+    # As a map, so that no field can be forgotten: a phase ends a pod, and an address takes its requests.
+    - expression: >-
+        variables.status.all(k, k == 'conditions' || (k in variables.oldStatus && variables.status[k] == variables.oldStatus[k]))
+        && variables.oldStatus.all(k, k == 'conditions' || k in variables.status)
+      message: redleader's account may change nothing of a pod's status but its condition
+    - expression: >-
+        object.status.?conditions.orValue([]).filter(c, c.type != 'redleader.dev/leader')
+        == oldObject.status.?conditions.orValue([]).filter(c, c.type != 'redleader.dev/leader')
+      message: redleader's account may change no condition but redleader.dev/leader
+    - expression: >-
+        variables.own || (
+        object.spec.serviceAccountName == request.userInfo.username.split(':')[3]
+        && (variables.role == variables.oldRole || (variables.oldRole == 'leader' && variables.role == 'standby'))
+        && variables.token == variables.oldToken
+        && (variables.cost == variables.oldCost || variables.cost == '')
+        && (variables.ours == variables.oldOurs || variables.ours.all(c, c.status == 'False')))
+      message: redleader's account may only take the role away from another pod of its own
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: redleader-limits
+spec:
+  policyName: "redleader-limits"
+  validationActions: [Deny]

@@ -1,0 +1,8 @@
+# Where the sidecar of an Argo Rollout names objects that Kustomize renames.
+nameReference:
+  - kind: ConfigMap
+    version: v1
+    fieldSpecs: [{kind: Rollout, path: spec/template/spec/initContainers/envFrom/configMapRef/name}]
+  - kind: Secret
+    version: v1
+    fieldSpecs: [{kind: Rollout, path: spec/template/spec/volumes/secret/secretName}]
