@@ -233,9 +233,9 @@ fn a_release(cluster: &Cluster) {
     let example = |kind: &str| section.split(&format!("```{kind}\n")).nth(1).and_then(|rest| rest.split("```").next());
     let mut witness = Witness::start(cluster, namespace, "redleader");
     let commands = example("sh").expect("commands").replace("kubectl ", &format!("\"$KUBECTL\" -n {namespace} "));
-    let kubectl = cluster.command("kubectl");
+    let kubectl = cluster.root().join("kubernetes/kubectl");
     let mut shell = cluster.command("sh");
-    shell.args(["-ec", &commands.replace(NODES, &nodes(namespace))]).env("KUBECTL", kubectl.get_program());
+    shell.args(["-ec", &commands.replace(NODES, &nodes(namespace))]).env("KUBECTL", kubectl);
     succeed("the commands", shell.current_dir(&place).output().expect("a shell"));
     cluster.kubectl(&["rollout", "status", "-n", namespace, &format!("deployment/{APP}"), "--timeout=120s"]);
     let names = cluster.kubectl(&["get", "configmaps,secrets,roles,rolebindings", "-n", namespace, "-o", "name"]);
