@@ -19,7 +19,7 @@ rules:
   labels: {}
   # Its annotations.
   annotations: {}
-  # Labels of each alert, such as the team that it is routed to.
+  # Labels of each alert, such as the team that it is routed to; none by which the rules group, such as `namespace`.
   additionalRuleLabels: {}
   # Annotations of each alert.
   additionalRuleAnnotations: {}
@@ -62,5 +62,6 @@ dashboards:
   operator:
     # Create a GrafanaDashboard for each as well. By default if the Grafana operator is installed.
     enabled: null
-    # Labels of the Grafana instances that show them; by default all.
+    # Labels of the Grafana instances that show them; by default all. A change replaces the objects; with Argo CD, delete
+    # them yourself.
     instanceSelector: {}

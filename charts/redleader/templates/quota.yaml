@@ -4,7 +4,7 @@
 
 {{- /* Helm prints this name if a lookup is forbidden. */}}
 {{- define "redleader: allow listing resourcequotas and limitranges, or set wait.enabled=false" }}
-{{- $containers := dict "resources" .Values.resources }}
+{{- $containers := dict "resources" (include "redleader.resources" . | fromJson) }}
 {{- if .Values.app.image }}{{ $_ := set $containers "app.resources" .Values.app.resources }}{{ end }}
 {{- if include "redleader.ownNodes" . }}{{ $_ := set $containers "nodes.resources" .Values.nodes.resources }}{{ end }}
 {{- range $key := list "initContainers" "extraContainers" }}
