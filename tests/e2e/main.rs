@@ -13,6 +13,7 @@
 //! * `node`: what its nodes are told and asked;
 //! * `bench`: nodes of a release without replicas, and what a row starts beside them;
 //! * `gitops`: a chart as tools install it that render without the cluster;
+//! * `typed` and `verdict`: values files as people type them, and what becomes of them;
 //! * `repeated`: what is looked at all the time;
 //! * `caller`: who calls the Service all the time, and notes who answers;
 //! * `audit`: what was asked of the API server;
@@ -51,6 +52,8 @@ mod row;
 mod rows;
 #[path = "../it/support/mod.rs"]
 mod support;
+mod typed;
+mod verdict;
 mod wall;
 mod way;
 mod witness;

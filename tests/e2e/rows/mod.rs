@@ -28,6 +28,7 @@ mod rendering;
 mod rights;
 mod standard_alerts;
 mod start_order;
+mod typed_values;
 mod upgrades;
 mod zones;
 
@@ -50,6 +51,7 @@ pub fn all() -> Vec<Row> {
         standard_alerts::ROWS,
         start_order::ROWS,
         chart_values::ROWS,
+        typed_values::ROWS,
         cut::ROWS,
         image::ROWS,
         injector::ROWS,
