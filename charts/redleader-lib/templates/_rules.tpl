@@ -34,7 +34,9 @@ forms:
   digest: {pattern: 'sha256:[0-9a-f]{64}', must: 'be sha256: and 64 hexadecimal digits'}
   pullPolicy: {oneOf: [Always, IfNotPresent, Never]}
 rules:
-- {map: true, values: [resources, securityContext, strategy.rollingUpdate, "volumeMounts[]", "rbac.rules[]"]}
+- {map: true, values: [securityContext, strategy.rollingUpdate, "volumeMounts[]", "rbac.rules[]"]}
+- {values: [resources.requests.*, resources.limits.*, app.resources.requests.*, app.resources.limits.*, nodes.resources.requests.*, nodes.resources.limits.*],
+  compact: true, pattern: '\+?(\d+\.?\d*|\.\d+) *([KMGTPE]i|[numkMGTPE]|[eE][-+]?\d+)?', must: 'be a quantity of Kubernetes, such as 100m or 32Mi'}
 - {verbatim: true, values: ["extraEnv[].value", "app.env[].value", settings.*, "app.command[]"]}
 - {form: annotation, values: [commonAnnotations.*, serviceAccount.annotations.*]}
 - {values: ["extraEnv[].name", "app.env[].name"], pattern: '[ -<>-~]+', must: 'be the name of a variable: what follows = belongs under value'}

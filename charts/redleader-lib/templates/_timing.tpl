@@ -44,7 +44,7 @@ cluster before the deadline. Empty where the program's own default is to be used
 {{- else if gt $room (int64 3000) -}}
 3s
 {{- else if include "redleader.onlyLeaderReady" . -}}
-{{- fail (printf "mode %s keeps a grace of 3s, so that no two pods are Ready together, and ttl %s leaves no room for it: raise ttl above 5.5s (renewEvery and nodeTimeout follow it), use mode label, or set grace yourself and accept a moment with two Ready pods when a leader is cut off" (include "redleader.mode" .) .Values.ttl) -}}
+{{- fail (printf "mode %s keeps a grace of 3s, so that no two pods are Ready together, and ttl %s leaves no room for it: raise ttl above 5.5s, or further if you have raised clockMargin, renewEvery or nodeTimeout; or use mode label, or set grace yourself and accept a moment with two Ready pods when a leader is cut off" (include "redleader.mode" .) .Values.ttl) -}}
 {{- end -}}
 {{- end -}}
 
