@@ -153,7 +153,8 @@ spec: {{policyName: then-label}}"#
     let mut late = pod(None, &json!({}));
     late["metadata"]["labels"] = json!({"team": "late"});
     eventually("it gets a sidecar", LONG, || admitted(cluster, namespace, &late).ok().filter(Value::is_array));
-    refused(cluster, "default", &late, "list the namespace in the value namespaces");
+    // Policies run in any order, and the reason depends on it.
+    refused(cluster, "default", &late, "the value namespaces");
     cluster.kubectl(&["delete", "mutatingadmissionpolicybinding,mutatingadmissionpolicy", "then-label"]);
 }
 
