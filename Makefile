@@ -2,11 +2,12 @@
 SCALE ?= ci
 export SCALE
 
-.PHONY: help demo check test e2e bench profile soak sim planted-bugs sim-mutants model faults fuzz
+.PHONY: help demo check charts test e2e bench profile soak sim planted-bugs sim-mutants model faults fuzz
 
 help:
 	@echo "make demo           three nodes, three replicas: see an election, a hand-over, a crash, a lost node"
 	@echo "make check          after each edit, in a minute: format, lints, unit tests, docs against the program"
+	@echo "make charts         after an edit of the library chart, rules or dashboards: packs them into the charts"
 	@echo "make test           every test that needs no cluster; installs what they need first (as root)"
 	@echo "make e2e            image and chart on a real Kubernetes of this machine (as root); ROWS=K9 runs some"
 	@echo "make bench          compares locks, in docs/benchmarks.md; PART=crowd for one of its parts"
@@ -26,6 +27,9 @@ demo:
 
 check:
 	@tests/run check
+
+charts:
+	@charts/pack
 
 test:
 	@tests/run test

@@ -40,3 +40,10 @@ fn the_thresholds_are_those_of_the_rules() {
     let seconds = default("rules.thresholds.missedHours").parse::<u32>().unwrap() * 3600;
     assert_eq!(rules.matches(&format!("> time() - {seconds}")).count(), 1);
 }
+
+#[test]
+fn its_files_and_the_library_are_packed_into_the_charts_as_they_are() {
+    Chart { directory: "charts/redleader-monitoring/files", ..CHART }.check_version();
+    let output = std::process::Command::new("charts/pack").arg("--check").output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}

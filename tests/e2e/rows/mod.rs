@@ -29,6 +29,7 @@ mod rights;
 mod standard_alerts;
 mod start_order;
 mod typed_values;
+mod tools;
 mod upgrades;
 mod zones;
 
@@ -67,6 +68,7 @@ pub fn all() -> Vec<Row> {
         published_secrets::ROWS,
         remains::ROWS,
         rendering::ROWS,
+        tools::ROWS,
         zones::ROWS,
     ]
     .into_iter()
