@@ -177,7 +177,8 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     let reporting = Reporting::start(publishing, app_ready.clone(), leadership_file.clone(), &endpoints);
     drop(inside);
     election.start(None);
-    let parts = Parts { work, state, reporting, listeners, endpoints, requests };
+    let app_ports = app_ready.as_ref().and_then(|ready| ready.detect.clone()).unwrap_or_default();
+    let parts = Parts { work, app_ports, state, reporting, listeners, endpoints, requests };
     let ended = runtime.block_on(supervise(parts, signals, limit));
     // After a fault, the child must not outlive this process.
     kill_group_at_once();
@@ -284,6 +285,7 @@ impl Programs {
 /// The parts that run until the process ends.
 struct Parts {
     work: Option<Wrapper>,
+    app_ports: Vec<u16>,
     state: Rc<WorkState>,
     reporting: Reporting,
     listeners: Listeners,
@@ -293,7 +295,7 @@ struct Parts {
 
 /// Supervises all parts, and ends them in order: the work, the election, and at last the parts that report on it.
 async fn supervise(parts: Parts, mut signals: StopSignals, limit: Duration) -> Result<u8, RunError> {
-    let Parts { work, state, reporting, listeners, endpoints, requests } = parts;
+    let Parts { work, app_ports, state, reporting, listeners, endpoints, requests } = parts;
     let (stop, stopped) = watch::channel(false);
     let mut serving = listeners.serve(&endpoints, &stopped);
     let mut code = work.is_none().then_some(ExitCode::Success.code());
@@ -314,7 +316,7 @@ async fn supervise(parts: Parts, mut signals: StopSignals, limit: Duration) -> R
     };
     info!(reason, "stopping");
     if let Some(pod_end) = pod_end {
-        pod_end.outlive_app().await.map_err(|why| RunError::System("a timer", why))?;
+        pod_end.outlive_app(&app_ports).await.map_err(|why| RunError::System("a timer", why))?;
     }
     let election = async {
         // An error means that the election has ended, which is returned below.

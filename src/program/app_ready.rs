@@ -26,6 +26,7 @@ use blocking::BlockingCall;
 pub use check::{Check, CheckError};
 pub use failure::Failure;
 pub use settings::AppReady;
+pub(super) use sockets::open_ports;
 
 /// Checks the app, detects it, or both, until the election has ended.
 pub async fn watch(ready: AppReady, requests: Requests, watch: Watch, pod: OwnPod) {

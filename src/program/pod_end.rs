@@ -3,6 +3,7 @@
 //! The kubelet runs `drain` when it begins to stop a pod, and sends SIGTERM to a sidecar when the app has exited. If the
 //! app has not exited when the pod's grace period is over, the kubelet kills it and sends that SIGTERM at about the same
 //! moment, or with a grace period of 1 s a second before. So the lock is then kept until the app is surely gone.
+//! On a slow machine these times say little, but an open port still says that the app lives.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -12,6 +13,8 @@ use tracing::info;
 
 use crate::clock::{self, BootTimer, Moment};
 use crate::driver::watch::Watch;
+use crate::program::app_ready::open_ports;
+use crate::program::backoff::sleep;
 
 /// A little less than the shortest grace period, which is 1 s. An earlier SIGTERM means that the app has exited.
 const PROMPT: Duration = Duration::from_millis(900);
@@ -19,6 +22,9 @@ const PROMPT: Duration = Duration::from_millis(900);
 const MIN_APP_LIFE: Duration = Duration::from_millis(2500);
 /// The kubelet counts in whole seconds, so that it may be late by one. It kills a sidecar two seconds after the SIGTERM.
 const KILLED_WITHIN: Duration = Duration::from_secs(1);
+/// Longer than the kubelet lets a sidecar live, and short where only the sidecar is stopped.
+const PORT_CLOSED_WITHIN: Duration = Duration::from_secs(3);
+const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
 
 /// Knows when this replica was asked to drain.
 pub(super) struct PodEnd {
@@ -43,7 +49,7 @@ impl PodEnd {
     }
 
     /// To be called on SIGTERM. Waits until an app that may have been killed is gone.
-    pub(super) async fn outlive_app(&self) -> io::Result<()> {
+    pub(super) async fn outlive_app(&self, ports: &[u16]) -> io::Result<()> {
         let now = clock::now();
         if let Some(&drained) = self.drained.get()
             && now.since(drained) >= PROMPT
@@ -54,6 +60,10 @@ impl PodEnd {
             let timer = BootTimer::new()?;
             timer.arm((now + KILLED_WITHIN).max(drained + MIN_APP_LIFE))?;
             timer.fired().await?;
+        }
+        let is_open = |port| open_ports().is_ok_and(|open| open.contains(port));
+        while self.watch.is_leading() && clock::now().since(now) < PORT_CLOSED_WITHIN && ports.iter().any(is_open) {
+            sleep(BETWEEN_LOOKS).await;
         }
         Ok(())
     }

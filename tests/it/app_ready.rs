@@ -379,6 +379,18 @@ fn mended_the_lock_goes_to_a_replica_whose_app_has_its_port_open() {
 }
 
 #[test]
+fn mended_a_leader_that_is_stopped_keeps_the_lock_while_its_app_has_its_port_open() {
+    let (nodes, port) = (Servers::start(1), Port::claim());
+    let _app = TcpListener::bind(port.address()).unwrap();
+    let leader = detecting(&nodes, "a", &port).start();
+    leader.wait_elected(1, SOON);
+    let stopped = boot_ms();
+    leader.process().signal(Signal::TERM);
+    assert_eq!(leader.wait_for_message("stepped down", 1, SOON).text("reason"), "shutdown");
+    assert!(boot_ms() - stopped >= 3000, "it waits for its app for 3 s");
+}
+
+#[test]
 fn an_app_that_opens_its_port_only_when_it_leads_gets_the_lock_and_keeps_it() {
     let (nodes, port) = (Servers::start(1), Port::claim());
     let a = detecting(&nodes, "a", &port).start();

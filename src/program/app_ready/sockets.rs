@@ -14,7 +14,7 @@ const UNCONNECTED: &str = "07";
 const BUFFER: usize = 128;
 
 /// The ports that other processes listen on.
-pub(super) fn open_ports() -> io::Result<BTreeSet<u16>> {
+pub(in crate::program) fn open_ports() -> io::Result<BTreeSet<u16>> {
     let links = fs::read_dir("/proc/self/fd")?.filter_map(|file| fs::read_link(file.ok()?.path()).ok());
     let own: BTreeSet<String> = links.map(|link| link.to_string_lossy().into_owned()).collect();
     let mut ports = BTreeSet::new();
