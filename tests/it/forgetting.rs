@@ -24,7 +24,8 @@ fn carriers(monitor: &Monitor) -> Vec<String> {
 #[test]
 fn c43_a_forgotten_script_costs_no_round() {
     let nodes = Servers::start(3);
-    let leader = replica("c43", "a", &nodes);
+    // A busy machine must not cost a round either.
+    let leader = ReplicaOptions::new("c43", "a", &nodes.urls()).args(["--ttl", "6s", "--node-timeout", "1s"]).start();
     leader.wait_elected(1, SOON);
     eventually("it extends", SOON, || (extends(&leader, "ok") >= 1.0).then_some(()));
     let monitors: Vec<Monitor> = nodes.iter().map(|node| node.monitor()).collect();

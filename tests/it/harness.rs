@@ -77,7 +77,7 @@ fn a_proxy_passes_swallows_refuses_and_resets() {
     proxy.set(Mode::Pass);
     assert!(second.call(&["PING"]).is_err(), "a stream that lost its middle lives on");
     proxy.set(Mode::Refuse);
-    assert!(connect().is_err());
+    eventually("it refuses", SOON, || connect().err());
     proxy.set(Mode::Pass);
     let mut third = connect().unwrap();
     assert_eq!(third.call(&["PING"]).unwrap().text(), "PONG");

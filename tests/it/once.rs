@@ -8,8 +8,8 @@ use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
 use crate::support::{
-    Data, Mode, Proxy, Replica, ReplicaOptions, Rng, Servers, TempDir, binary, eventually, figure, let_time_pass, run,
-    scale, stays_true,
+    Data, Mode, Proxy, Replica, ReplicaOptions, Rng, Servers, TempDir, binary, boot_ms, eventually, figure,
+    let_time_pass, run, scale, stays_true,
 };
 
 const SOON: Duration = Duration::from_secs(30);
@@ -154,6 +154,23 @@ fn mended_a_job_does_not_take_its_own_old_lock_for_that_of_another() {
     replica.wait_for_message("lock not released", 1, SOON);
     proxy.set(Mode::Pass);
     replica.wait_for_message("program started", 2, SOON);
+}
+
+#[test]
+fn mended_an_outage_does_not_count_as_waiting_for_another_holder() {
+    let nodes = Servers::start(1);
+    let proxy = Proxy::start(&nodes[0].address());
+    let keeper = start("outage", "a", &nodes.urls(), &["--keep-for", "10m"], "true");
+    keeper.wait_elected(1, SOON);
+    let flags = ["--ttl", "2s", "--node-timeout", "400ms", "--wait-at-most", "5s"];
+    let replica = ReplicaOptions::new("outage", "b", &[proxy.url()]).args(flags).child(["true"]).start();
+    eventually("it waits for the holder", SOON, || (replica.leader_json()["holder"] == "a").then_some(()));
+    proxy.set(Mode::Refuse);
+    let_time_pass("an outage as long as the job may wait", Duration::from_secs(5));
+    let back = boot_ms();
+    proxy.set(Mode::Pass);
+    assert_eq!(replica.wait_exit(SOON), 0);
+    assert!(boot_ms() - back >= 5000, "it gave up early");
 }
 
 #[test]
