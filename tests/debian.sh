@@ -23,7 +23,7 @@ apt_install() (
         chmod 755 $policy
     fi
     export DEBIAN_FRONTEND=noninteractive
-    apt-get update && apt-get install -y --no-install-recommends "$@"
+    apt-get update && apt-get -o Dpkg::Options::=--force-unsafe-io install -y --no-install-recommends "$@"
 )
 
 # debian_root DIR SUITE [OPTION…]: the least that is a Debian, from where this machine's apt has its packages.
