@@ -21,12 +21,13 @@ _rules.tpl, and of the chart's file values.rules.yaml. No message repeats a valu
 {{- end -}}
 {{- end -}}
 
-{{/* Helm drops the defaults of what is null. They come back, except for maps that go to Kubernetes as they are. */}}
+{{/* Helm drops the defaults of what is null. They come back, except for maps that go to Kubernetes as they are, and four switches. */}}
 {{- define "redleader.addDefaults" -}}
 {{- range $key, $default := omit .defaults "resources" "securityContext" "podSecurityContext" "labels" "podLabels" "podAnnotations" -}}
 {{- $value := index $.values $key -}}
 {{- if kindIs "invalid" $value -}}
-{{- $_ := set $.values $key (deepCopy $default) -}}
+{{- $isOff := has (print $.name $key) (list "wait.enabled" "rbac.create" "rules.enabled" "dashboards.enabled") -}}
+{{- $_ := set $.values $key (ternary false (deepCopy $default) $isOff) -}}
 {{- else if kindIs "map" $default -}}
 {{- if not (kindIs "map" $value) }}{{ fail (printf "%s%s must be a section, with its keys on the lines below it" $.name $key) }}{{ end -}}
 {{- include "redleader.addDefaults" (dict "values" $value "defaults" $default "name" (printf "%s%s." $.name $key)) -}}

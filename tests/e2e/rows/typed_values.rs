@@ -198,8 +198,9 @@ fn empty_is_default(cluster: &Cluster) {
         let keys = typed::keys(&chart);
         let expected = examiner.render(&chart, &typed::file(start)).expect("it works");
         let sections = keys.iter().filter(|key| key.is_section);
-        // For maps and `replicas`, null means none.
-        let values = keys.iter().filter(|key| key.kind != "object" && key.path != "replicas");
+        // For maps and for these, null means none.
+        let none = ["replicas", "wait.enabled", "rbac.create", "rules.enabled", "dashboards.enabled"];
+        let values = keys.iter().filter(|key| key.kind != "object" && !none.contains(&key.path.as_str()));
         for empty in [sections.collect::<Vec<_>>(), values.collect()] {
             let mut entries: Vec<(&str, &str)> = empty.iter().map(|key| (key.path.as_str(), "# later")).collect();
             entries.extend([("enabled", "true"), ("x-anchor", "&anchor {a: b}")].iter().chain(start));
@@ -209,6 +210,8 @@ fn empty_is_default(cluster: &Cluster) {
             assert!(manifest == expected, "{file}{difference:?}");
         }
     }
+    let with = |text| examiner.render(&chart(), &typed::file(&[APP[0], ("wait.enabled", text), ("rbac.create", text)]));
+    assert_eq!(with("null").unwrap(), with("false").unwrap());
 }
 
 /// With patches as Helm 3 makes them, and applied by the server. No scheduler takes the pods.
