@@ -95,6 +95,7 @@ fn until_stopped<C, F: Future<Output = CommandOutput>>(
 }
 
 /// Exits at this signal, with the code that a shell reports for it.
+#[expect(clippy::exit, reason = "it stands in for the signal's default action")]
 fn exit_on(kind: SignalKind) {
     let Ok(mut arrivals) = signal(kind) else { return };
     tokio::spawn(async move {

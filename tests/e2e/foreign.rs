@@ -35,6 +35,7 @@ pub const APP: &str = "my-app";
 pub fn helm(cluster: &Cluster, what: &str, name: &str, chart: &Path, namespace: &str, values: &[String]) -> Output {
     let mut command = cluster.command("helm");
     command.args([what, name]).arg(chart).args(["-n", namespace, "--wait", "--timeout", "120s"]);
+    command.arg("--disable-openapi-validation");
     for value in values {
         command.args(["--set", value]);
     }

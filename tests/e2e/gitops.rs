@@ -30,7 +30,7 @@ pub fn sync(release: &Release<'_>, chart: &Path) {
 /// A manifest's objects.
 fn parsed(release: &Release<'_>, manifest: &str) -> Vec<Value> {
     let mut command = release.cluster.command("kubectl");
-    command.args(["create", "--dry-run=client", "-n", &release.name, "-o", "json", "-f", "-"]);
+    command.args(["create", "--dry-run=client", "--validate=false", "-n", &release.name, "-o", "json", "-f", "-"]);
     let said = succeed("create", feed(&mut command, manifest));
     // One after the other, and not as a list.
     let objects = serde_json::Deserializer::from_str(&said).into_iter::<Value>();

@@ -34,7 +34,7 @@ const BUILDS: &str = "it builds the image and installs the chart, as tests/e2e d
                       starts each container again";
 
 /// Every code block in the pages: page, heading, language.
-const EXAMPLES: [(&str, &str, &str, Fate); 42] = [
+const EXAMPLES: [(&str, &str, &str, Fate); 44] = [
     ("README.md", "Quick start", "sh", Not("it runs the demo and these tests")),
     ("README.md", "On Kubernetes", "sh", Not(BUILDS)),
     (

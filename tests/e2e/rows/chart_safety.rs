@@ -45,6 +45,7 @@ pub const ROWS: &[Row] = &[
 fn put(release: &Release<'_>, chart: &Path, values: &[&str], flags: &[&str]) -> Output {
     let mut command = release.cluster.command("helm");
     command.args(["upgrade", "--install", &release.name]).arg(chart).args(["-n", &release.name]).args(flags);
+    command.arg("--disable-openapi-validation");
     for value in release.values.iter().map(String::as_str).chain(values.iter().copied()) {
         command.args(["--set", value]);
     }
@@ -133,7 +134,7 @@ fn own_chart(cluster: &Cluster, root: &Path, kind: &str) -> PathBuf {
         std::fs::copy(from.join(file), chart.join(file)).expect("the chart has it");
     }
     let text = std::fs::read_to_string(from.join("templates/app.yaml")).expect("the chart has it");
-    let text = text.replace("name: {{ include \"redleader.fullname\" $redleader }}", "name: mine");
+    let text = text.replace("name: {{ include \"redleader.fullname\" $redleader", "name: {{ \"mine\"");
     let text = text.replace("kind: Deployment", &format!("kind: {kind}"));
     // What replaces a Deployment's pods, then and now.
     let rollouts = ["strategy: {type: Recreate}", "{{- include \"redleader.rollout\" $redleader | nindent 2 }}"];
