@@ -5,6 +5,7 @@
 
 pub(crate) mod der;
 mod pem;
+pub mod typed;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Read};

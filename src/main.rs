@@ -13,6 +13,7 @@ use redleader::program::config::{
 };
 use redleader::program::exec::guardian;
 use redleader::program::exit::ExitCode;
+use redleader::program::lines::Lines;
 use redleader::program::log;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -29,7 +30,7 @@ fn main() {
         }
         Err(stop) => {
             let stream = if stop.code == ExitCode::Success { Stream::Stdout } else { Stream::Stderr };
-            print(&CommandOutput { text: stop.text, stream, code: stop.code })
+            print(&Lines::built_in(&stop.text), stream, stop.code)
         }
     };
     log::finish();
@@ -41,7 +42,7 @@ fn dispatch(command: Command) -> u8 {
     match command {
         Command::Run(args) => match Config::from_args(&args) {
             Ok(config) => run(config),
-            Err(error) => fail(error, ExitCode::Refused),
+            Err(error) => print(&error.lines(), Stream::Stderr, ExitCode::Refused),
         },
         Command::Status(args) => until_stopped(StatusConfig::from_args(&args), status::status),
         Command::Doctor(args) => until_stopped(DoctorConfig::from_args(&args), doctor::doctor),
@@ -127,9 +128,10 @@ fn call<C>(config: Result<Checked<C>, ConfigError>, command: impl FnOnce(C) -> C
     match config {
         Ok(Checked { config, warnings }) => {
             warn(&warnings);
-            print(&command(config))
+            let CommandOutput { text, stream, code } = command(config);
+            print(&Lines::built_in(&text), stream, code)
         }
-        Err(error) => fail(error, ExitCode::Refused),
+        Err(error) => print(&error.lines(), Stream::Stderr, ExitCode::Refused),
     }
 }
 
@@ -143,16 +145,15 @@ fn warn(warnings: &[String]) {
     }
 }
 
-fn print(output: &CommandOutput) -> u8 {
-    let text = output.text.trim_end();
-    match output.stream {
+fn print(text: &Lines, stream: Stream, code: ExitCode) -> u8 {
+    match stream {
         Stream::Stdout => {
             // If stdout is closed, the exit code still has the result.
-            let _ = writeln!(std::io::stdout(), "{text}");
+            let _ = std::io::stdout().write_all(text.as_bytes());
         }
-        Stream::Stderr => log::print(text),
+        Stream::Stderr => log::print_lines(text),
     }
-    output.code.code()
+    code.code()
 }
 
 /// Prints an error. The log's thread does it, so that a blocked stderr cannot keep the process from exiting.

@@ -20,6 +20,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Layer as _, fmt};
 
 use self::writer::Writer;
+use crate::program::lines::Lines;
 
 /// How long the exit waits until the last lines are written.
 pub const FLUSH_LIMIT: Duration = Duration::from_millis(250);
@@ -84,8 +85,13 @@ fn report_dropped(lines: u64) {
 
 /// Prints a line to stderr outside of the log, such as the reason why a process ends. Never waits.
 pub fn print(text: impl Display) {
+    print_lines(&text.to_string().into());
+}
+
+/// As [`print()`], for any number of lines.
+pub fn print_lines(lines: &Lines) {
     if let Some(writer) = writer() {
-        writer.push(format!("{text}\n").as_bytes());
+        writer.push(lines.as_bytes());
     }
 }
 
@@ -104,18 +110,33 @@ const TARGET: &str = "redleader";
 /// # Errors
 /// When the process already has a subscriber, or the writer's thread cannot be started.
 pub fn start(settings: LogSettings) -> io::Result<()> {
-    let writer = writer().ok_or_else(|| io::Error::other("cannot start the thread of the log"))?;
-    subscriber(settings, io::stderr().is_terminal(), writer.clone()).try_init().map_err(io::Error::other)
+    writer().ok_or_else(|| io::Error::other("cannot start the thread of the log"))?;
+    subscriber(settings, io::stderr().is_terminal(), print_lines).try_init().map_err(io::Error::other)
 }
 
-fn subscriber<W>(settings: LogSettings, is_terminal: bool, writer: W) -> impl Subscriber + Send + Sync
-where
-    W: for<'a> fmt::MakeWriter<'a> + Send + Sync + 'static,
-{
+/// Receives one event, which the formatter writes whole, and passes it on as one line.
+struct Event {
+    is_json: bool,
+    write: fn(&Lines),
+}
+
+impl io::Write for Event {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        let text = String::from_utf8_lossy(event.strip_suffix(b"\n").unwrap_or(event));
+        (self.write)(&if self.is_json { Lines::from_json(&text) } else { Lines::from(&*text) });
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn subscriber(settings: LogSettings, is_terminal: bool, write: fn(&Lines)) -> impl Subscriber + Send + Sync {
     let LogSettings { level, format } = settings;
     let is_json = format.is_json(is_terminal);
     // The writer counts lines that cannot be written. The layer would print an error to stderr, and wait for that.
-    let lines = fmt::layer().with_writer(writer).with_ansi(false).log_internal_errors(false);
+    let lines = fmt::layer().with_writer(move || Event { is_json, write }).with_ansi(false).log_internal_errors(false);
     let lines = if is_json {
         lines.json().flatten_event(true).with_current_span(false).with_span_list(false).boxed()
     } else {
@@ -126,33 +147,21 @@ where
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
-    use std::sync::{Arc, Mutex};
+    use std::cell::RefCell;
 
     use super::*;
 
-    #[derive(Clone, Default)]
-    struct Lines(Arc<Mutex<Vec<u8>>>);
-
-    impl Write for Lines {
-        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-            self.0.lock().unwrap().write(bytes)
-        }
-        fn flush(&mut self) -> std::io::Result<()> {
-            Ok(())
-        }
-    }
+    thread_local!(static WRITTEN: RefCell<String> = RefCell::default());
 
     fn logged(format: LogFormat, is_terminal: bool) -> String {
-        let lines = Lines::default();
-        let writer = lines.clone();
+        let write = |line: &Lines| WRITTEN.with_borrow_mut(|written| written.push_str(line));
         let settings = LogSettings { level: LevelFilter::INFO, format };
-        tracing::subscriber::with_default(subscriber(settings, is_terminal, move || writer.clone()), || {
+        tracing::subscriber::with_default(subscriber(settings, is_terminal, write), || {
             tracing::info!(target: "redleader::election", lock = "job", token = 7, "elected");
             tracing::debug!(target: "redleader::election", "one round");
             tracing::error!(target: "rustls::conn", "S3cr3t");
         });
-        String::from_utf8(lines.0.lock().unwrap().clone()).unwrap()
+        WRITTEN.take()
     }
 
     #[test]

@@ -12,6 +12,7 @@ pub mod http;
 pub mod http_client;
 pub mod kubernetes;
 pub mod leadership_file;
+pub mod lines;
 pub mod log;
 mod pod_end;
 

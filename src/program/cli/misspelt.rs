@@ -42,7 +42,7 @@ fn warnings(mut names: Vec<String>) -> Vec<String> {
             // Another program's variable.
             None => return None,
         };
-        Some(format!("unknown variable {}{hint}", name.escape_debug()))
+        Some(format!("unknown variable {name}{hint}"))
     };
     names.iter().filter_map(warning).collect()
 }

@@ -77,6 +77,9 @@ pub enum ValueError {
     Code,
     /// Not one of a few words.
     #[error("must be one of: {0}")]
+    Choice(String),
+    /// Not one of a few forms.
+    #[error("must be one of: {0}")]
     OneOf(&'static str),
     /// Not an address to listen on.
     #[error("must be :PORT for all addresses, ADDRESS:PORT such as 127.0.0.1:9797 or [::1]:9797, or off")]

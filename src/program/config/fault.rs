@@ -6,6 +6,7 @@ use thiserror::Error;
 
 use crate::program::config::error::ValueError;
 use crate::program::config::value;
+use crate::program::lines::Lines;
 use redleader_core::timing::TimingError;
 
 /// A valid configuration, and what the user should know about it.
@@ -19,7 +20,7 @@ pub struct Checked<C> {
 
 /// An invalid configuration: one line for each fault, which names its flag, and one for each warning.
 #[derive(Debug, Error)]
-#[error("{}", lines(.faults, .warnings))]
+#[error("{}", self.lines().trim_end())]
 pub struct ConfigError {
     faults: Vec<Fault>,
     /// Possible causes, such as a misspelt variable.
@@ -48,12 +49,13 @@ impl ConfigError {
     pub fn faults(&self) -> &[Fault] {
         &self.faults
     }
-}
 
-fn lines(faults: &[Fault], warnings: &[String]) -> String {
-    let faults = faults.iter().map(ToString::to_string);
-    let warnings = warnings.iter().map(|warning| format!("warning: {warning}"));
-    faults.chain(warnings).collect::<Vec<_>>().join("\n")
+    /// What to print.
+    #[must_use]
+    pub fn lines(&self) -> Lines {
+        let warnings = self.warnings.iter().map(|warning| format!("warning: {warning}"));
+        self.faults.iter().map(ToString::to_string).chain(warnings).collect()
+    }
 }
 
 /// The faults and warnings that were found so far.

@@ -68,6 +68,13 @@ pub(super) fn plain(text: &str) -> Result<&str, ValueError> {
     Ok(text)
 }
 
+/// One of a few words, in any case.
+pub(super) fn choice<T: Copy>(text: &str, choices: &[(&str, T)]) -> Result<T, ValueError> {
+    let text = plain(text)?;
+    let found = choices.iter().find(|(word, _)| word.eq_ignore_ascii_case(text)).map(|(_, meaning)| *meaning);
+    found.ok_or_else(|| ValueError::Choice(choices.iter().map(|(word, _)| *word).collect::<Vec<_>>().join(", ")))
+}
+
 pub(super) fn has_comment(text: &str) -> bool {
     text.match_indices('#').any(|(at, _)| text[..at].ends_with(char::is_whitespace))
 }
@@ -204,11 +211,7 @@ pub(super) fn pod_name(text: &str) -> Result<String, ValueError> {
 }
 
 pub(super) fn output(text: &str) -> Result<Output, ValueError> {
-    match plain(text)? {
-        "text" => Ok(Output::Text),
-        "json" => Ok(Output::Json),
-        _ => Err(ValueError::OneOf("text, json")),
-    }
+    choice(text, &[("text", Output::Text), ("json", Output::Json)])
 }
 
 pub(super) fn wait_for(text: &str) -> Result<WaitFor, ValueError> {

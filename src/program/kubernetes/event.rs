@@ -18,6 +18,7 @@ use crate::clock::{self, Moment};
 use crate::metrics::PublisherMetrics;
 use crate::metrics::publishing::Code;
 use crate::program::backoff::sleep;
+use crate::program::lines;
 use crate::wall;
 use redleader_core::event::StepDown;
 use redleader_core::name::Replica;
@@ -124,7 +125,7 @@ impl PendingEvent {
             action: Some(action.to_owned()),
             reason: Some(reason.to_owned()),
             type_: Some(if is_warning { "Warning" } else { "Normal" }.to_owned()),
-            note: Some(note.chars().take(1024).collect()),
+            note: Some(lines::line(&note, 1024)),
             regarding: Some(ObjectReference {
                 api_version: Some("v1".to_owned()),
                 kind: Some("Pod".to_owned()),

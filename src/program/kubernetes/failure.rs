@@ -10,7 +10,6 @@ use thiserror::Error;
 use tokio_rustls::rustls;
 
 use crate::metrics::publishing::Code;
-use crate::program::printable;
 
 /// Why a request to the API server failed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -18,12 +17,9 @@ use crate::program::printable;
 pub struct Failure {
     /// Its kind.
     pub code: Code,
-    /// The details in one line. They name the object, and contain no credentials.
+    /// The details. They name the object, and contain no credentials.
     pub text: String,
 }
-
-/// The longest text in characters: enough for a log line.
-const MAX_TEXT: usize = 300;
 
 impl Failure {
     /// A failure that the client finds.
@@ -44,7 +40,7 @@ impl Failure {
         }
         let message = serde_json::from_slice::<Status>(body).map(|status| status.message).unwrap_or_default();
         let reason = if message.is_empty() { status.canonical_reason().unwrap_or_default() } else { &message };
-        let text = one_line(&format!("{request}: {}: {reason}", status.as_u16()));
+        let text = format!("{request}: {}: {}", status.as_u16(), reason.trim_end());
         Self { code: Code::of_status(status.as_u16()), text }
     }
 
@@ -52,7 +48,7 @@ impl Failure {
     pub(super) fn of_connection(request: &str, proxy: Option<&str>, error: &(dyn StdError + 'static)) -> Self {
         let (code, chain) = unwrap_chain(error);
         let proxy = proxy.map(|proxy| format!(" through the proxy {proxy}")).unwrap_or_default();
-        Self::new(code, one_line(&format!("{request}{proxy}: {chain}")))
+        Self::new(code, format!("{request}{proxy}: {chain}"))
     }
 }
 
@@ -78,27 +74,18 @@ fn unwrap_chain(error: &(dyn StdError + 'static)) -> (Code, String) {
     (code, texts.join(": "))
 }
 
-fn one_line(text: &str) -> String {
-    let mut line: String = printable(text).chars().take(MAX_TEXT).collect();
-    line.truncate(line.trim_end().len());
-    line
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn an_error_status_has_the_servers_explanation() {
-        let body = br#"{"kind":"Status","message":"pods \"a\" is forbidden:\n no"}"#;
+        let body = br#"{"kind":"Status","message":"pods \"a\" is forbidden"}"#;
         let failure = Failure::of_response("patch pods/a", StatusCode::FORBIDDEN, body);
         assert_eq!(failure.code, Code::Forbidden);
-        assert_eq!(failure.to_string(), "patch pods/a: 403: pods \"a\" is forbidden:  no");
+        assert_eq!(failure.to_string(), "patch pods/a: 403: pods \"a\" is forbidden");
         let failure = Failure::of_response("get pods/a", StatusCode::BAD_GATEWAY, b"<html>");
         assert_eq!(failure.to_string(), "get pods/a: 502: Bad Gateway");
-        let long = format!("{{\"message\":\"{}\"}}", "x".repeat(5000));
-        let failure = Failure::of_response("get", StatusCode::CONFLICT, long.as_bytes());
-        assert_eq!(failure.text.len(), MAX_TEXT);
     }
 
     #[test]

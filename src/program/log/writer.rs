@@ -16,7 +16,6 @@ use nix::sys::signal::SigSet;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::setpriority_process;
 use rustix::thread::{SecureComputingMode, gettid, secure_computing_mode};
-use tracing_subscriber::fmt::MakeWriter;
 
 /// How many bytes of lines may wait: about 200 lines, in addition to the 64 KiB that a pipe holds.
 const MAX_WAITING_BYTES: usize = 64 * 1024;
@@ -28,7 +27,7 @@ const NICENESS: i32 = 10;
 pub(super) static DROPPED: AtomicU64 = AtomicU64::new(0);
 
 /// Accepts lines, and writes them in order.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Writer(Arc<Shared>);
 
 #[derive(Debug, Default)]
@@ -145,26 +144,6 @@ fn write_all(mut stderr: &File, mut line: &[u8]) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Receives one event of the log, which the formatter writes whole.
-pub(super) struct Event<'a>(&'a Writer);
-
-impl Write for Event<'_> {
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.0.push(line);
-        Ok(line.len())
-    }
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-impl<'a> MakeWriter<'a> for Writer {
-    type Writer = Event<'a>;
-    fn make_writer(&'a self) -> Event<'a> {
-        Event(self)
-    }
 }
 
 #[cfg(test)]
