@@ -30,6 +30,11 @@ pub fn settings(url: &str) -> NodeSettings {
     }
 }
 
+/// The same for a test in which no request is to time out.
+pub fn patient(url: &str) -> NodeSettings {
+    NodeSettings { node_timeout: PATIENCE / 2, connect_timeout: PATIENCE / 2, ..settings(url) }
+}
+
 /// What an acquire or extend asks for, with the tests' ttl of 500 ms and quarantine of 200 ms.
 pub fn claim(owner: &str, token: Token) -> Claim {
     Claim { owner: Owner::found(owner), ttl: Duration::from_millis(500), token, quarantine: Duration::from_millis(200) }

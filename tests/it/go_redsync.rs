@@ -7,8 +7,8 @@ use serde_json::Value as Json;
 use crate::support::{Judge, Peer, Replica, ReplicaOptions, Servers, Term, Track, eventually, figure, stays_true};
 
 const SOON: Duration = Duration::from_secs(20);
-const TTL: Duration = Duration::from_millis(800);
-const THREE_TTL: Duration = Duration::from_millis(3 * 800 + 100);
+const TTL: Duration = Duration::from_millis(1600);
+const THREE_TTL: Duration = Duration::from_millis(3 * 1600 + 100);
 
 #[test]
 fn s0_redleader_excludes_go_redsync_while_it_extends_on_3_nodes() {

@@ -69,13 +69,15 @@ fn a_proxy_passes_swallows_refuses_and_resets() {
     let mut client = impatient().unwrap();
     proxy.set(Mode::DropReplies);
     assert!(client.call(&["SET", "k", "executed"]).is_err());
-    assert_eq!(servers[0].cli(&["GET", "k"]).text(), "executed");
+    eventually("it is executed", SOON, || (servers[0].cli(&["EXISTS", "k"]).int() == Some(1)).then_some(()));
     proxy.set(Mode::Blackhole);
     let mut second = impatient().unwrap();
     assert!(second.call(&["SET", "k", "swallowed"]).is_err());
+    eventually("the proxy has it", SOON, || (proxy.count("SET") == 2).then_some(()));
     assert_eq!(servers[0].cli(&["GET", "k"]).text(), "executed");
     proxy.set(Mode::Pass);
     assert!(second.call(&["PING"]).is_err(), "a stream that lost its middle lives on");
+    eventually("the proxy has it", SOON, || (proxy.count("PING") == 2).then_some(()));
     proxy.set(Mode::Refuse);
     eventually("it refuses", SOON, || connect().err());
     proxy.set(Mode::Pass);

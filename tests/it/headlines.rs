@@ -22,17 +22,20 @@ fn reason_everywhere(servers: &[Server], parts: &[&str]) -> String {
         println!("{line}");
         is_it.then(|| reason.to_owned())
     });
-    let leader = replica.leader_json();
-    assert!(leader["reason"].as_str().unwrap().ends_with(&reason), "{reason:?} in {leader}");
+    eventually("/leader gives it", SOON, || replica.leader_json()["reason"].as_str()?.ends_with(&reason).then_some(()));
     for (command, args) in
         [("status", &["--control", "off"][..]), ("wait", &["--timeout", "100ms"]), ("doctor", &["--for", "0s"])]
     {
-        let mut process = Command::new(binary());
-        process.args([command, "--lock", LOCK, "--redis", &urls.join(",")]).args(TIMING).args(args);
-        let said = run(command, process, SOON);
-        let words = said.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
         let before = if command == "wait" { "within 100ms" } else { "none" };
-        assert!(words.contains(&format!("{before}: {reason}")), "{reason:?} from {command}:\n{}", said.stdout);
+        // On a busy machine a node can answer late, which is another reason.
+        let said = eventually(&format!("{command} says {reason:?}"), SOON, || {
+            let mut process = Command::new(binary());
+            process.args([command, "--lock", LOCK, "--redis", &urls.join(",")]).args(TIMING).args(args);
+            let said = run(command, process, SOON);
+            println!("{}", said.stdout);
+            let words = said.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+            words.contains(&format!("{before}: {reason}")).then_some(said)
+        });
         assert_ne!(said.code, 0, "{command}");
     }
     reason

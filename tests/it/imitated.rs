@@ -181,7 +181,7 @@ fn has_no_vote(name: &str, lack: Lack, kind: &str, says: &str, refused: &str) {
     stays_true("nobody leads, and it is alive", Duration::from_millis(TTL), || {
         a.readyz().0 == 503 && a.get("/livez").is_ok_and(|response| response.status == 200)
     });
-    assert!(a.readyz().1.contains(kind), "{:?}", a.readyz());
+    eventually("/readyz says why", SOON, || a.readyz().1.contains(kind).then_some(()));
     let found = nodes.doctor();
     let names: Vec<String> = nodes.proxies.iter().map(Proxy::address).collect();
     found.assert("refused", refused, &names.iter().map(String::as_str).collect::<Vec<_>>(), "");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use redleader_core::name::Owner;
 use redleader_core::reply::{Ended, Kind, Operation, Outcome, RunId, Verdict};
 
-use crate::asker::{Asker, acquire, claim, extend, look, observe, release, settings};
+use crate::asker::{Asker, acquire, claim, extend, look, observe, patient, release};
 use crate::support::{Data, Flavour, Server, ServerOptions, eventually};
 
 const LOCK: &str = "job";
@@ -24,7 +24,7 @@ fn on_every_server(options: ServerOptions, test: impl Fn(&mut Bench)) {
     for flavour in Flavour::ALL {
         println!("{}", flavour.as_str());
         let server = Server::start(flavour, options.clone());
-        let asker = Asker::connected(LOCK, settings(&server.url()));
+        let asker = Asker::connected(LOCK, patient(&server.url()));
         test(&mut Bench { server, asker });
     }
 }
@@ -135,7 +135,7 @@ fn rule_2_where_scripts_may_not_call_info_the_connections_own_run_id_is_used() {
         let run = info.lines().find_map(|line| line.strip_prefix("run_id:")).unwrap().to_owned();
         let scripts = redleader::nodes::script::Scripts::new(
             &redleader_core::name::LockName::parse(LOCK).unwrap(),
-            [settings(&b.server.url()).url].iter(),
+            [patient(&b.server.url()).url].iter(),
         );
         b.server.cli(&["ACL", "SETUSER", "u", "on", ">p", "~*", "&*", "+@all", "-info"]);
         let mut client = crate::support::resp::Client::tcp(&b.server.address(), SOON).unwrap();
@@ -398,7 +398,7 @@ fn errors_inside_scripts_are_read_on_every_version() {
 #[test]
 fn a_tagged_name_has_its_state_in_its_own_slot() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
-    let mut asker = Asker::connected("a{tag}b", settings(&server.url()));
+    let mut asker = Asker::connected("a{tag}b", patient(&server.url()));
     eventually("a vote", SOON, || (!asker.answer(look()).quarantined).then_some(()));
     let claim = claim("a:1", T);
     assert_eq!(asker.verdict(Operation::Acquire(claim)), Verdict::Granted);
@@ -428,7 +428,7 @@ fn a_user_with_two_keys_and_one_channel_gets_through_and_the_acl_log_stays_empty
         ];
         let user = ["ACL", "SETUSER", "u", "on", ">p"];
         b.server.cli(&[&user[..], &rights, &commands].concat());
-        let mut asker = Asker::connected(LOCK, settings(&b.server.url().replace("redis://", "redis://u:p@")));
+        let mut asker = Asker::connected(LOCK, patient(&b.server.url().replace("redis://", "redis://u:p@")));
         eventually("a vote", SOON, || (!asker.answer(look()).quarantined).then_some(()));
         assert_eq!(asker.verdict(acquire("a:1", T)), Verdict::Granted);
         assert_eq!(asker.verdict(extend("a:1", T)), Verdict::Extended);

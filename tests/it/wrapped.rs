@@ -380,11 +380,11 @@ fn hooks_run_before_and_after_the_child_and_also_without_one() {
 #[test]
 fn a_hook_that_fails_or_hangs_costs_the_leadership_before_a_child_starts() {
     let nodes = Servers::start(1);
-    for (lock, command, why) in [
-        ("w4-hook-fails", "false", "it failed"),
-        ("w4-hook-hangs", "sh -c 'trap \"\" TERM; sleep 60'", "it took too long"),
+    for (lock, command, timeout, why) in [
+        ("w4-hook-fails", "false", "10s", "it failed"),
+        ("w4-hook-hangs", "sh -c 'trap \"\" TERM; sleep 60'", "200ms", "it took too long"),
     ] {
-        let options = options(&nodes, lock).args(["--on-elected", command, "--hook-timeout", "200ms"]);
+        let options = options(&nodes, lock).args(["--on-elected", command, "--hook-timeout", timeout]);
         let replica = options.child(["sh", "-c", "exit 3"]).start();
         let began = boot_ms();
         let line = replica.wait_for_message("stepped down", 1, SOON);

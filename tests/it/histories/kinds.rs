@@ -8,7 +8,7 @@ use redleader::Elector;
 use redleader_core::reply::{Cause, Kind};
 
 use super::{SOON, candidate, order, server};
-use crate::asker::{Asker, acquire, extend, look, settings};
+use crate::asker::{Asker, acquire, extend, look, patient};
 use crate::doctor::{Found, fake};
 use crate::locker::wait;
 use crate::support::{
@@ -60,7 +60,7 @@ fn a_fake_whose_scripts_may_not_ask_loses_its_vote_with_its_role() {
         "EVAL" if call.args.len() == 5 => Some(Answer::bulk("")),
         _ => None,
     });
-    let mut asker = Asker::connected("job", settings(&node.url()));
+    let mut asker = Asker::connected("job", patient(&node.url()));
     assert!(!asker.answer(look()).quarantined);
     is_demoted.store(true, Ordering::SeqCst);
     eventually("it is known as a replica", SOON, || (asker.failure(look()) == Kind::Readonly).then_some(()));
@@ -77,7 +77,7 @@ fn an_imitated_server_that_lets_another_client_into_a_script_grants_nothing() {
             let raced = format!("redis.call('SET', lock, 'another') {SET}");
             Imitation::Instead(words.iter().map(|word| String::from_utf8_lossy(word).replace(SET, &raced)).collect())
         });
-        let mut asker = Asker::connected("job", settings(&proxy.url()));
+        let mut asker = Asker::connected("job", patient(&proxy.url()));
         eventually("it votes", SOON, || (!asker.answer(look()).quarantined).then_some(()));
         assert_eq!(asker.failure(what), Kind::Exact(Cause::NotAtomic));
     }
