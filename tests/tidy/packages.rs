@@ -52,6 +52,23 @@ fn one_package_has_a_binary() {
     }
 }
 
+/// Cargo would compile each package once more to verify it; the list shows that nothing is missing for that.
+#[test]
+fn both_crates_can_be_packaged_with_what_they_include() {
+    let package = |flag: &str| {
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args(["package", "-p", "redleader-core", "-p", "redleader", "--allow-dirty", "--offline", flag]);
+        let output = cargo.args(["--target-dir", env!("CARGO_TARGET_TMPDIR")]).output().unwrap();
+        assert!(output.status.success(), "cargo package: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    };
+    package("--no-verify");
+    let files = package("--list");
+    for file in ["docs/rust.md", "examples/election.rs", "src/nodes/script/acquire.lua", "src/program/http/page.css"] {
+        assert!(files.lines().any(|line| line == file), "{file}");
+    }
+}
+
 /// What a program compiles that uses the library without the command.
 #[test]
 fn the_library_alone_compiles_few_crates() {
