@@ -273,10 +273,23 @@ fn every_page_is_linked_from_the_readme() {
 #[test]
 fn the_readme_is_short_and_its_first_screen_gets_a_user_going() {
     let readme = std::fs::read_to_string("README.md").unwrap();
-    assert!(readme.lines().count() <= 150, "{} lines", readme.lines().count());
-    let screen: Vec<&str> = readme.lines().take(40).collect();
-    for command in ["make demo", "make test", "helm install", "redleader run", "cargo install", "default-features"] {
-        assert!(screen.iter().any(|line| line.contains(command)), "{command}");
+    assert!(readme.lines().count() <= 90, "{} lines", readme.lines().count());
+    let pictures = ["docs/pictures/status-dark.png", "docs/pictures/status-light.png"];
+    assert!(pictures.iter().all(|picture| PathBuf::from(picture).exists()));
+    let parts = pictures.iter().chain(&["redleader run", "Lease", "cargo install", "make demo", "make test"]);
+    let line_of = |part: &&str| readme.lines().take(40).position(|line| line.contains(part)).expect(part);
+    assert!(parts.map(line_of).is_sorted(), "its use comes before its tests");
+    for (at, _) in readme.match_indices("node") {
+        assert!(readme[..at].ends_with("Redis "), "a node is a machine: {:?}", readme[at..].lines().next());
+    }
+}
+
+#[test]
+fn what_is_installed_has_the_dependencies_that_were_tested() {
+    for document in documents() {
+        let text = std::fs::read_to_string(&document).unwrap();
+        let is_locked = text.split("cargo install ").skip(1).all(|rest| rest.starts_with("--locked"));
+        assert!(is_locked || document.ends_with("CHANGELOG.md"), "{}", document.display());
     }
 }
 

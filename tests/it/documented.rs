@@ -34,15 +34,10 @@ const BUILDS: &str = "it builds the image and installs the chart, as tests/e2e d
                       starts each container again";
 
 /// Every code block in the pages: page, heading, language.
-const EXAMPLES: [(&str, &str, &str, Fate); 44] = [
-    ("README.md", "Quick start", "sh", Not("it runs the demo and these tests")),
+const EXAMPLES: &[(&str, &str, &str, Fate)] = &[
+    ("README.md", "redleader", "sh", Not("it runs the demo and these tests")),
     ("README.md", "On Kubernetes", "sh", Not(BUILDS)),
-    (
-        "README.md",
-        "Make any program a singleton",
-        "sh",
-        Run("documented::the_command_of_the_readme_outlasts_a_failing_job"),
-    ),
+    ("README.md", "redleader", "console", Run("documented::the_command_of_the_readme_outlasts_a_failing_job")),
     ("ARCHITECTURE.md", "The parts", "", Not("a picture")),
     (PROGRAM, "Try it", "sh", Run("wrapper_page::the_page_works_when_it_is_pasted")),
     (PROGRAM, "With systemd", "ini", Run("documented::the_unit_of_the_page_outlasts_a_failing_job_as_root")),
@@ -72,8 +67,10 @@ const EXAMPLES: [(&str, &str, &str, Fate); 44] = [
     (TOOLS, "Flux", "yaml", Not("a part of an object of Flux")),
     (TOOLS, "The standard alerts", "yaml", Not(JUDGED)),
     ("docs/rust.md", "Dependencies", "toml", Not("a part of a manifest")),
-    ("docs/rust.md", "Elect a leader", "rust,no_run", Not("the tests of the documentation compile it")),
-    ("docs/rust.md", "Take a lock", "rust,no_run", Not("the tests of the documentation compile it")),
+    ("docs/rust.md", "Elect a leader", "rust,no_run", Not(COMPILED)),
+    ("docs/rust.md", "Finish a unit of work before a hand-over", "rust,no_run", Not(COMPILED)),
+    ("docs/rust.md", "Who leads", "rust,no_run", Not(COMPILED)),
+    ("docs/rust.md", "Take a lock", "rust,no_run", Not(COMPILED)),
     (LEADS, "Priorities", "promql", Not("a query")),
     (LEADS, "A named replica", "sh", Not("who_leads_alone asks the same of a replica of its own")),
     (LEADS, "One election over three sites", "sh", Not("three_sites_alone runs such sites")),
@@ -101,6 +98,7 @@ const EXAMPLES: [(&str, &str, &str, Fate); 44] = [
     ("CONTRIBUTING.md", "After an edit", "sh", Not("it runs these tests")),
 ];
 
+const COMPILED: &str = "the tests of the documentation compile it";
 const TOOLS: &str = "docs/kubernetes-tools.md";
 const JUDGED: &str = "tests/e2e tries it on a real cluster, with the tools that read it";
 const INJECTOR: &str = "charts/redleader-injector/README.md";
@@ -162,7 +160,7 @@ fn every_example_has_a_test_or_a_reason_for_having_none() {
             *count.entry((page.clone(), heading, language)).or_default() += 1;
         }
     }
-    for (page, heading, language, fate) in EXAMPLES {
+    for &(page, heading, language, ref fate) in EXAMPLES {
         *count.entry((page.to_owned(), heading.to_owned(), language.to_owned())).or_default() -= 1;
         match fate {
             Not(reason) => assert!(!reason.is_empty(), "{page}, {heading}"),
@@ -288,18 +286,25 @@ fn the_command_of_the_readme_outlasts_a_failing_job() {
     // The wrapper alone restarts the job: on each machine after 1 s, then after 2 s.
     let (nodes, job) = (Nodes::start(None), Job::failing(4));
     let (_programs, path) = programs(&job);
-    let script = nodes.in_place(&example("README.md", "Make any program a singleton"));
+    let (.., console) = blocks("README.md").remove(0);
+    let (typed, printed) = console.trim_start_matches("$ ").split_once('\n').unwrap();
+    let script = nodes.in_place(typed);
     let machines: Vec<(Port, Process)> = (0..2)
         .map(|number| {
             let port = Port::claim();
             let mut command = Command::new("sh");
             command.args(["-c", &format!("exec {script}")]);
-            command.env("PATH", &path).env("REDLEADER_LISTEN", port.address());
+            // The format is that of a terminal.
+            command.env("PATH", &path).env("REDLEADER_LISTEN", port.address()).env("REDLEADER_LOG_FORMAT", "text");
             (port, Process::start(&format!("machine {number}"), command))
         })
         .collect();
     job.works(0);
     assert!(machines.iter().all(|(_, machine)| machine.ended().is_none()), "both are running");
+    let log: Vec<_> = machines.iter().flat_map(|(_, machine)| machine.stderr()).collect();
+    for shown in printed.lines() {
+        assert!(log.iter().any(|line| shown.split('…').all(|part| line.text.contains(part))), "{shown}");
+    }
 }
 
 #[test]
@@ -362,7 +367,7 @@ fn hooks_start_and_stop_what_systemd_runs_as_root() {
          `systemctl start` end at once, which counts as the end of the program.",
     );
     let asks = shell(
-        "redleader run --lock asks --redis redis://node-1,redis://node-2,redis://node-3 -- systemctl start my-job",
+        "redleader run --lock asks --redis redis://redis-1,redis://redis-2,redis://redis-3 -- systemctl start my-job",
     );
     assert_eq!(asks.wait_exit(SOON), 0);
     assert_eq!(state(), "active", "the wrapper has exited, and the work continues");

@@ -9,6 +9,7 @@ use redleader::election::timing::TimingConfig;
 use redleader::election::{Elector, ElectorError, Priority};
 use redleader::redsync::Redsync;
 
+use crate::support::wait::be_slow;
 use crate::support::{
     Judge, Mode, Proxy, ReplicaOptions, Server, Servers, Term, Track, boot_ms, eventually, figure, let_time_pass,
     stays_true,
@@ -145,6 +146,37 @@ fn two_electors_and_a_sidecar_never_work_at_one_time() {
     assert!(led[0] + led[1] > 0 && led[2] > 0, "{led:?}");
     let tracks = [diaries[0].track("e0"), diaries[1].track("e1"), sidecar.track()];
     Judge::check(&tracks).assert_clean("Elector");
+}
+
+/// The recipes of docs/rust.md.
+#[test]
+fn a_standby_names_the_leader_which_finishes_its_unit_of_work_before_it_hands_over() {
+    let nodes = Servers::start(1);
+    let start = |who| Elector::builder("units", nodes.urls()).identity(who).ttl(TTL * 2).start().unwrap();
+    let leader = start("leader");
+    eventually("it leads", SOON, || leader.is_leading().then_some(()));
+    let standby = start("standby");
+    let watch = standby.watch();
+    let other_leader = || watch.leadership().holder(watch.now())?.owner.identity().map(str::to_owned);
+    assert_eq!(eventually("the standby knows who leads", SOON, other_leader), "leader");
+
+    let (unit, stop, steps) = (tokio::sync::Mutex::new(()), tokio::sync::Notify::new(), Mutex::new(Vec::new()));
+    let work = async |_token| loop {
+        let _running = unit.lock().await;
+        steps.lock().unwrap().push("begun");
+        stop.notify_one();
+        be_slow(TTL * 3).await;
+        steps.lock().unwrap().push("finished");
+    };
+    on_a_runtime(async {
+        tokio::select! {
+            ended = leader.lead(work) => ended.unwrap(),
+            _between_units = async { stop.notified().await; unit.lock().await } => {}
+        }
+        leader.shutdown().await.unwrap();
+    });
+    assert_eq!(*steps.lock().unwrap(), ["begun", "finished"]);
+    eventually("the standby leads", SOON, || standby.is_leading().then_some(()));
 }
 
 #[test]

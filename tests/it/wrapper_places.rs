@@ -36,7 +36,7 @@ impl Nodes {
     pub fn in_place(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for (index, server) in self.0.iter().enumerate() {
-            let written = format!("://node-{}", index + 1);
+            let written = format!("://redis-{}", index + 1);
             let at = text.find(&written).expect("the page names three nodes");
             let from = text[..at].rfind("redis").expect("a scheme");
             let end = at + written.len();
