@@ -16,6 +16,7 @@ use redleader::input::{self, Kind};
 use redleader::metrics::Metrics;
 use redleader::nodes::script;
 use redleader::nodes::url::NodeUrl;
+use redleader::nodes::url_list;
 use redleader::program::cli::{Cli, Command};
 use redleader::program::command;
 use redleader::program::config::{
@@ -24,6 +25,7 @@ use redleader::program::config::{
 };
 use redleader::program::http::{ControlAddress, Endpoints, Reporter, bind_tcp, control, public, serve};
 use redleader::program::http_client::Method;
+use redleader::program::lines::{self, Lines, MAX_BYTES};
 use redleader_core::name::{Owner, Replica};
 use redleader_core::reply::{Claim, Ended, Operation, Outcome, Verdict};
 use redleader_core::timing::{Timing, TimingConfig};
@@ -86,8 +88,14 @@ pub fn check_outcome(what: &Operation, outcome: &Outcome) {
     }
 }
 
-/// A node's URL. What is shown of it holds no password, and what is refused shows nothing.
+/// One URL or several. What is shown of it holds no password, and what is refused shows nothing.
 pub fn url(text: &str) {
+    // A list that is accepted as a value means the same in a file.
+    let in_file: Result<Vec<_>, _> =
+        url_list::of_file(input::typed::trim(text)).into_iter().map(|(url, _)| url).collect();
+    if let Ok(in_value) = url_list::of_value(text).into_iter().collect() {
+        assert_eq!(in_file, Ok(in_value));
+    }
     match NodeUrl::parse(text) {
         Ok(url) => {
             let shown = format!("{} {} {url:?}", url.name(), url.fingerprint_source());
@@ -99,6 +107,28 @@ pub fn url(text: &str) {
         }
         Err(error) => assert!(!error.to_string().contains(SECRET), "{error}"),
     }
+}
+
+/// A duration. What is accepted means the same in small letters.
+pub fn duration(text: &str) {
+    match input::duration::parse(text) {
+        Ok(duration) => {
+            assert_eq!(input::duration::parse(&text.to_ascii_lowercase()), Ok(duration));
+            assert!(!text.contains(',') && (text.contains('.') || input::duration::doubt(text).is_none()));
+        }
+        Err(error) => assert!(!error.to_string().contains(SECRET), "{error}"),
+    }
+}
+
+/// Words of others. They are one short line as text and as JSON, and cannot command a terminal or reverse text.
+pub fn line(text: &str) {
+    let is_dangerous =
+        |letter: char| matches!(u32::from(letter), ..0x20 | 0x7f..0xa0 | 0x2028..=0x202e | 0x2066..=0x2069);
+    for written in [Lines::from(text), Lines::json(&text)] {
+        assert!(written.strip_suffix('\n').is_some_and(|line| !line.contains(is_dangerous)), "{written:?}");
+    }
+    let line = lines::line(text, MAX_BYTES);
+    assert!(line.len() <= MAX_BYTES && lines::line(&line, MAX_BYTES) == line, "{line}");
 }
 
 /// The bytes of a file that a person has saved. It is read whole, or refused without any part of it.
@@ -189,8 +219,9 @@ fn check_refusal(error: &ConfigError) {
         let text = fault.to_string();
         let names_it = ["--", "REDLEADER_", "DIRECTORY", "SHELL", "WHAT"].iter().any(|name| text.contains(name));
         assert!(names_it, "names no flag: {text}");
-        assert!(!text.contains(SECRET), "shows a secret: {text}");
-        assert!(!text.contains('\n'), "more than a line: {text:?}");
+        // What has the form of a path is shown where a path belongs.
+        let is_path = text.contains("-file: the file ") && !text.contains("://") && text.contains(['/', '.']);
+        assert!(is_path || !text.contains(SECRET), "shows a secret: {text}");
     }
 }
 

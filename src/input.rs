@@ -1,10 +1,14 @@
-//! Reads files that people type and save, by one set of rules (docs/input.md).
+//! Reads what people type and save, by one set of rules (docs/input.md).
 //!
 //! A file in another encoding or with other line ends means the same as a clean one, or is refused with its cause. No
 //! error contains any part of the content, since that may be a secret.
 
 pub(crate) mod der;
+#[cfg(feature = "program")]
+pub mod duration;
+pub(crate) mod path;
 mod pem;
+pub(crate) mod secret;
 pub mod typed;
 
 use std::fs::{File, OpenOptions};
@@ -38,6 +42,14 @@ pub enum ReadError {
     /// The system cannot read it.
     #[error("the file cannot be read: {0}")]
     File(#[from] io::Error),
+    /// The system cannot open it.
+    #[error("{message}")]
+    Open {
+        /// The cause, with the path unless that may be a secret.
+        message: String,
+        /// The system's error.
+        source: io::Error,
+    },
     /// It is far larger than such a file can be.
     #[error("the file has more than {limit} bytes")]
     TooLarge {
@@ -67,6 +79,12 @@ pub enum ReadError {
     Utf16,
 }
 
+impl ReadError {
+    fn open(path: &Path, source: io::Error) -> Self {
+        Self::Open { message: path::explain(path, &source), source }
+    }
+}
+
 /// The bytes of a file, or of a pipe.
 ///
 /// # Errors
@@ -74,7 +92,8 @@ pub enum ReadError {
 pub fn read(path: &Path, limit: u64) -> Result<Vec<u8>, ReadError> {
     // A pipe without a writer would block for ever.
     let nonblocking = i32::try_from(OFlags::NONBLOCK.bits()).expect("a flag of open(2) is an int");
-    let file = OpenOptions::new().read(true).custom_flags(nonblocking).open(path)?;
+    let file = OpenOptions::new().read(true).custom_flags(nonblocking).open(path);
+    let file = file.map_err(|error| ReadError::open(path, error))?;
     let metadata = file.metadata()?;
     if metadata.is_dir() {
         return Err(io::Error::from(ErrorKind::IsADirectory).into());
@@ -115,7 +134,7 @@ fn wait_for_more(file: &File, patience: Duration) -> Result<(), ReadError> {
 /// # Errors
 /// When it is missing or cannot be read.
 pub fn is_lasting(path: &Path) -> Result<bool, ReadError> {
-    rustix::fs::access(path, rustix::fs::Access::READ_OK).map_err(io::Error::from)?;
+    rustix::fs::access(path, rustix::fs::Access::READ_OK).map_err(|error| ReadError::open(path, error.into()))?;
     let metadata = path.metadata()?;
     if metadata.is_dir() {
         return Err(io::Error::from(ErrorKind::IsADirectory).into());
@@ -160,6 +179,7 @@ pub fn read_pem(path: &Path) -> Result<Vec<Section>, PemFileError> {
     let bytes = read(path, MAX_PEM_BYTES)?;
     let text = match bytes.as_slice() {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => text(bytes)?,
+        _ if der::is_pkcs7(&bytes) => return Err(PemError::Pkcs7("DER").into()),
         _ if is_der(&bytes) => return Err(PemError::Binary.into()),
         _ => String::from_utf8_lossy(&bytes).into_owned(),
     };
@@ -194,30 +214,6 @@ pub fn password(text: &str) -> &str {
     let text = without_mark(text);
     let line = text.strip_suffix('\n').unwrap_or(text);
     line.strip_suffix('\r').unwrap_or(line)
-}
-
-/// Whether a text has quotes around it, which a shell removes and an env file may not.
-#[must_use]
-pub fn is_quoted(text: &str) -> bool {
-    text.len() > 1 && ['"', '\''].iter().any(|quote| text.starts_with(*quote) && text.ends_with(*quote))
-}
-
-/// What may be wrong with a user name or password that a server refuses, judging by its form.
-#[must_use]
-pub fn doubt(text: &str) -> Option<&'static str> {
-    if text.is_empty() {
-        Some("is empty")
-    } else if text.contains('\n') {
-        Some("has more than one line")
-    } else if text.trim().len() < text.len() {
-        Some("begins or ends with white space")
-    } else if is_quoted(text) {
-        Some("is in quotes")
-    } else if text.ends_with("\\n") {
-        Some("ends with a backslash and an n")
-    } else {
-        None
-    }
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, ReadError> {

@@ -14,3 +14,10 @@ pub(crate) fn element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (content, rest) = rest.split_at_checked(length)?;
     Some((tag, content, rest))
 }
+
+/// Whether it is a bundle in PKCS #7: a sequence that begins with the identifier of signed data.
+pub(super) fn is_pkcs7(der: &[u8]) -> bool {
+    const SIGNED_DATA: [u8; 11] = [0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x07, 0x02];
+    // The length takes one to five bytes.
+    der.starts_with(&[0x30]) && der.windows(SIGNED_DATA.len()).take(7).any(|bytes| bytes == SIGNED_DATA)
+}

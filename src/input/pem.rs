@@ -9,7 +9,7 @@ use base64::engine::DecodePaddingMode;
 use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig};
 use thiserror::Error;
 
-use super::der::element;
+use super::der::{element, is_pkcs7};
 
 /// One section of a PEM file. It must not be printed, since it may be a key.
 pub struct Section {
@@ -56,7 +56,8 @@ const LABELS: [(&str, Kind); 7] = [
 pub enum PemError {
     /// DER or PKCS #12.
     #[error(
-        "the file is binary (DER or PKCS #12), and PEM is needed: convert it with `openssl x509` or `openssl pkey`"
+        "the file is binary (DER or PKCS #12), and PEM is needed: convert it with `openssl x509`, `openssl pkey` \
+         or `openssl pkcs12 -nodes`"
     )]
     Binary,
     /// The encoded form that a Kubernetes Secret has under `data`.
@@ -80,13 +81,16 @@ pub enum PemError {
     /// A certificate with OpenSSL's trust settings.
     #[error("line {0}: a TRUSTED CERTIFICATE is for OpenSSL only: convert it with `openssl x509`")]
     Trusted(usize),
+    /// A bundle in PKCS #7, as `PEM` or `DER`.
+    #[error("the file has a PKCS #7 bundle (.p7b): convert it with `openssl pkcs7 -print_certs -inform {0} -in FILE`")]
+    Pkcs7(&'static str),
 }
 
 const HYPHENS: &str = "-----";
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 /// `-----BEGIN` in base64.
-const BEGIN_ENCODED: &str = "LS0tLS1CRUdJT";
+pub(super) const BEGIN_ENCODED: &str = "LS0tLS1CRUdJT";
 
 /// The sections of a PEM file, in their order. A text without any has none.
 ///
@@ -219,6 +223,10 @@ fn section(text: &str, line: usize) -> Result<(Section, usize), PemError> {
         Kind::Certificate | Kind::Pkcs8Key | Kind::RsaKey | Kind::EcKey => der(body, line)?,
         Kind::EncryptedKey | Kind::SshKey | Kind::Other => Vec::new(),
     };
+    // Some authorities call such a bundle a CERTIFICATE.
+    if ["PKCS7", "PKCS #7 SIGNED DATA", "CMS"].contains(&label) || is_pkcs7(&der) {
+        return Err(PemError::Pkcs7("PEM"));
+    }
     Ok((Section { kind, der, line }, text.len() - rest.len()))
 }
 

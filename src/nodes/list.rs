@@ -8,6 +8,7 @@ use thiserror::Error;
 
 use super::node::{NodeSettings, Password};
 use super::url::{NodeUrl, NodeUrlError, Secret};
+use super::url_list;
 
 /// One server with one vote: its address, and how to log in there.
 ///
@@ -95,16 +96,17 @@ impl From<NodeSettings> for Node {
 pub struct Nodes(Arc<[NodeSettings]>);
 
 impl Nodes {
-    /// Servers by their addresses, as in [`Node::new`].
+    /// Servers by their addresses, as in [`Node::new`]. One text may list several, with commas or line ends between them.
     ///
     /// # Errors
     /// When the list is empty, an address is not valid, or a server is named twice.
     pub fn new(urls: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Self, NodesError> {
-        let read = |(at, url): (usize, &dyn AsRef<str>)| {
-            Node::new(url.as_ref()).map_err(|source| NodesError::Url { number: at + 1, source })
-        };
-        let nodes: Vec<Node> =
-            urls.into_iter().enumerate().map(|(at, url)| read((at, &url))).collect::<Result<_, _>>()?;
+        // A text that is one valid address may have a comma in its password.
+        let read = |text: &str| NodeUrl::parse(text).map_or_else(|_| url_list::of_value(text), |url| vec![Ok(url)]);
+        let mut nodes = Vec::new();
+        for (entry, number) in urls.into_iter().flat_map(|text| read(text.as_ref())).zip(1..) {
+            nodes.push(NodeSettings::new(entry.map_err(|source| NodesError::Url { number, source })?));
+        }
         Self::of(nodes)
     }
 

@@ -4,6 +4,7 @@
 //! `client` for all of them, which all locks of a process share. Nothing here decides anything: that is `redleader_core`.
 
 pub mod url;
+pub mod url_list;
 mod plain;
 pub mod script;
 pub mod error;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use percent_encoding::percent_decode_str;
 use thiserror::Error;
 
-use crate::input;
+use crate::input::{self, typed};
 
 /// A text that must not appear in logs, errors or metrics.
 #[derive(Clone, PartialEq, Eq)]
@@ -36,14 +36,16 @@ impl fmt::Debug for Secret {
 /// One node's address, database and credentials.
 ///
 /// `redis://[user[:password]@]host[:port][/db]`, `rediss://` for TLS, and `unix:///path[?db=N]` or `redis+unix://` for
-/// a socket. User and password are percent-decoded once. One line end at the end of the password is dropped, as in
-/// files (docs/input.md).
+/// a socket; `valkey` may stand for `redis`. User and password are percent-decoded once. One line end at the end of the
+/// password is dropped, as in files (docs/input.md).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeUrl {
     pub(crate) endpoint: Endpoint,
     pub(crate) db: u32,
     pub(crate) username: Option<String>,
     pub(crate) password: Option<Secret>,
+    /// Whether the password had an escape such as `%41`.
+    pub(crate) is_password_decoded: bool,
     /// Whether there is a user name without a `:` after it, as if a password had been meant.
     is_user_alone: bool,
     /// Whether the node votes although its fail-over could go unnoticed.
@@ -85,7 +87,8 @@ pub enum NodeUrlError {
     Control,
     /// Two URLs without a separator, or with one that does not count.
     #[error(
-        "has another URL in it: put a comma or a line end between two URLs (`;`, `|` and a written `\\n` are none)"
+        "has another URL in it: give each URL by itself, or in a list with commas or line ends (not `;`, `|` or a \
+         written `\\n`)"
     )]
     SecondUrl,
     /// A character that could separate two addresses, or is left over from a file's notation.
@@ -124,7 +127,36 @@ pub enum NodeUrlError {
          --redis-password-file"
     )]
     NotUtf8,
+    /// A character without a shape, as text from a web page may have.
+    #[error("has an invisible character in it: type it again")]
+    Invisible,
+    /// Quotes, as in a JSON or YAML list.
+    #[error("is in quotes: remove them")]
+    Quoted,
+    /// Nothing before a comma.
+    #[error("is empty")]
+    Empty,
+    /// A comment that may contain a URL, or a part of one.
+    #[error("has a URL or an `@` after a `#`: write each URL on a line of its own, and a `#` in a password as %23")]
+    InComment,
 }
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Transport {
+    Tcp,
+    Tls,
+    Unix,
+}
+
+const SCHEMES: [(&str, Transport); 7] = [
+    ("redis://", Transport::Tcp),
+    ("valkey://", Transport::Tcp),
+    ("rediss://", Transport::Tls),
+    ("valkeys://", Transport::Tls),
+    ("unix:", Transport::Unix),
+    ("redis+unix:", Transport::Unix),
+    ("valkey+unix:", Transport::Unix),
+];
 
 const DEFAULT_PORT: u16 = 6379;
 
@@ -134,28 +166,33 @@ impl NodeUrl {
     /// # Errors
     /// What is wrong with it and what to write instead, without quoting it.
     pub fn parse(text: &str) -> Result<Self, NodeUrlError> {
-        let text = text.trim();
-        let (scheme, rest) = text.split_once(':').ok_or(NodeUrlError::Scheme)?;
-        let scheme = scheme.to_ascii_lowercase();
-        if !matches!(scheme.as_str(), "redis" | "rediss" | "unix" | "redis+unix") {
-            return Err(NodeUrlError::Scheme);
+        let text = typed::trim(text);
+        Self::parse_trimmed(text).map_err(|error| {
+            let looks_right = Self::parse_trimmed(&text.replace(typed::is_invisible, "")).is_ok();
+            if looks_right { NodeUrlError::Invisible } else { error }
+        })
+    }
+
+    fn parse_trimmed(text: &str) -> Result<Self, NodeUrlError> {
+        if text.starts_with(typed::QUOTES) {
+            return Err(NodeUrlError::Quoted);
         }
+        let (transport, rest) = split_scheme(text).ok_or(NodeUrlError::Scheme)?;
         if has_scheme(rest) {
             return Err(NodeUrlError::SecondUrl);
         }
-        let rest = &if scheme.ends_with("unix") { rest.to_owned() } else { without_line_ends(rest) };
+        let rest = &if transport == Transport::Unix { rest.to_owned() } else { without_line_ends(rest) };
         if rest.contains(char::is_control) {
             return Err(NodeUrlError::Control);
         }
-        match scheme.as_str() {
-            "redis" => Self::parse_tcp(rest, false),
-            "rediss" => Self::parse_tcp(rest, true),
-            _ => Self::parse_unix(rest),
+        match transport {
+            Transport::Tcp => Self::parse_tcp(rest, false),
+            Transport::Tls => Self::parse_tcp(rest, true),
+            Transport::Unix => Self::parse_unix(rest),
         }
     }
 
     fn parse_tcp(rest: &str, tls: bool) -> Result<Self, NodeUrlError> {
-        let rest = rest.strip_prefix("//").ok_or(NodeUrlError::Scheme)?;
         check_raw(rest)?;
         let (authority, tail) = split_authority(rest);
         let (user, place) = authority.rsplit_once('@').unwrap_or(("", authority));
@@ -174,6 +211,7 @@ impl NodeUrl {
         };
         let (username, password) = user.split_once(':').unwrap_or((user, ""));
         let username = Some(decode(username)?).filter(|name| !name.is_empty());
+        let is_password_decoded = password.contains('%');
         let password = decode(password)?;
         let password = Some(input::password(&password)).filter(|password| !password.is_empty()).map(Secret::new);
         let is_user_alone = !user.is_empty() && !user.contains(':');
@@ -182,6 +220,7 @@ impl NodeUrl {
             db,
             username,
             password,
+            is_password_decoded,
             is_user_alone,
             may_fail_over_unseen: false,
         })
@@ -208,6 +247,7 @@ impl NodeUrl {
             db,
             username: None,
             password: None,
+            is_password_decoded: false,
             is_user_alone: false,
             may_fail_over_unseen: false,
         })
@@ -268,10 +308,18 @@ impl NodeUrl {
     }
 }
 
-/// Whether another URL begins after a scheme.
+fn split_scheme(text: &str) -> Option<(Transport, &str)> {
+    SCHEMES.iter().find_map(|(scheme, transport)| Some((*transport, typed::after(text, scheme)?)))
+}
+
+pub(super) fn begins_with_scheme(text: &str) -> bool {
+    split_scheme(text).is_some()
+}
+
+/// Whether another URL begins after a scheme. `unix:` without a path may be a user or a host.
 fn has_scheme(rest: &str) -> bool {
-    let rest = rest.to_ascii_lowercase();
-    ["redis://", "rediss://", "unix:/"].iter().any(|scheme| rest.contains(scheme))
+    let mut schemes = rest.char_indices().filter_map(|(at, _)| split_scheme(&rest[at..]));
+    schemes.any(|(transport, rest)| transport != Transport::Unix || rest.starts_with('/'))
 }
 
 /// Removes the line ends that the parts of a URL had, for example where Kubernetes inserts a Secret's password: those
@@ -376,6 +424,7 @@ mod tests {
             ("redis://Redis-A", "redis-a:6379", "redis-a:6379/0"),
             ("redis://redis_a.ns.svc:7001/", "redis_a.ns.svc:7001", "redis_a.ns.svc:7001/0"),
             ("rediss://10.0.0.1:7001/3", "10.0.0.1:7001/3", "10.0.0.1:7001/3"),
+            ("Valkeys://unix:7001\u{200b}", "unix:7001", "unix:7001/0"),
             ("redis://[::1]:7001", "[::1]:7001", "[::1]:7001/0"),
             ("redis://[0:0:0:0:0:0:0:1]:7001", "[::1]:7001", "[::1]:7001/0"),
             ("rediss://u:p%23@[::1]:7001/0", "[::1]:7001", "[::1]:7001/0"),

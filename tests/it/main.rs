@@ -55,6 +55,7 @@
 //! * `log_readers`: what a log that nobody reads does to deadlines: full pipes, slow readers, stopped terminals;
 //! * `inherited`: what a process inherits and passes on: ignored signals, a stopped terminal, limits;
 //! * `typed`: what people type and save: files, variables and names as editors, shells and containers leave them;
+//! * `forged`: words of servers and other users, which must not forge a line of any output;
 //! * `secrets`: marked secrets in every input, looked for in every output;
 //! * `headlines`: why nobody can lead, in the same words everywhere;
 //! * `advice`: what a server's error is called, and what is to be done;
@@ -93,6 +94,7 @@ mod addresses;
 mod log_readers;
 mod inherited;
 mod typed;
+mod forged;
 mod secrets;
 mod headlines;
 mod advice;

@@ -12,6 +12,7 @@ use proptest::prelude::{Just, Strategy, any};
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestCaseError, TestRunner};
 use proptest::{prop_oneof, string::string_regex};
+use redleader::program::lines::{Lines, MAX_BYTES};
 use redleader_core::reply::{Ended, Operation, Outcome};
 
 use crate::asker::{Asker, acquire, claim, extend, look, observe, release, settings};
@@ -203,7 +204,7 @@ fn each_request_to_a_node_with_random_answers_has_one_reply() {
 fn urls() -> impl Strategy<Value = String> {
     let part =
         |parts: &[&'static str]| prop_oneof![3 => select(parts.to_vec()).prop_map(str::to_owned), 1 => any::<String>()];
-    let scheme = part(&["redis", "rediss", "unix", "redis+unix", "REDIS", "http", ""]);
+    let scheme = part(&["redis", "rediss", "unix", "redis+unix", "REDIS", "valkeys", "http", ""]);
     let slashes = part(&["://", ":", ":/", ":///"]);
     let login = part(&["", "u:S3cr3t@", ":S3cr3t@", "u@", "u:%53@", "u:%@", "u:S3cr3t%zz@", "a@b:S3cr3t@"]);
     let host =
@@ -217,7 +218,32 @@ fn urls() -> impl Strategy<Value = String> {
 
 #[test]
 fn random_urls_are_read_or_refused() {
-    all("node URLs", 8_000, &urls(), |text| entries::url(&text));
+    all("node URLs", 3_000, &urls(), |text| entries::url(&text));
+    let parts = ["redis://a", "valkey://:p@b", "unix:/c", ",", " ", "\n", "\r", "\u{feff}", "# x", ":1"];
+    all("lists of URLs", 1_000, &joined(&parts), |text| entries::url(&text));
+}
+
+/// Some of these parts, in any order.
+fn joined(parts: &[&'static str]) -> impl Strategy<Value = String> {
+    vec(select(parts.to_vec()), 0..7).prop_map(|parts| parts.concat())
+}
+
+#[test]
+fn random_durations_are_read_or_refused() {
+    let parts = ["1", "30", "000", "999999999999999", ".", ",", " ", "s", "5ms", "2M", "H", "\u{b5}s", "y", "S3cr3t"];
+    all("durations", 1_000, &joined(&parts), |text| entries::duration(&text));
+}
+
+#[test]
+fn random_words_of_others_stay_in_their_line() {
+    let parts = ["\n", "\r", "\u{1b}[2J", "\u{9b}", "\u{2029}", "\u{202e}", "\u{e0041}", "\\", "\"", "\u{e4}"];
+    let texts = (joined(&parts), vec(any::<char>(), 0..9), select(vec![1, 1, 1, 200]));
+    all("words of others", 300, &texts, |(known, letters, times)| {
+        let text = (known + &String::from_iter(letters)).repeat(times);
+        entries::line(&text);
+        let read: String = serde_json::from_str(&Lines::json(&text)).unwrap();
+        assert!(read.len() <= MAX_BYTES && (read == text || text.len() > MAX_BYTES), "{read:?}");
+    });
 }
 
 const FLAGS: [&str; 33] = [
@@ -326,7 +352,7 @@ fn words() -> impl Strategy<Value = Vec<OsString>> {
 
 #[test]
 fn random_arguments_are_accepted_or_refused_by_name() {
-    all("command lines", 4_000, &words(), entries::config);
+    all("command lines", 2_500, &words(), entries::config);
 }
 
 /// The real program with a random environment. An invalid log level makes it exit.

@@ -55,7 +55,7 @@ fn a_password_works_the_same_in_every_place() {
     let mut client = server.client().unwrap();
     let directory = TempDir::new();
     let url = server.url();
-    for password in ["pw", " p w\t", "pw\n", "\"pw\"", "p\u{e4}"] {
+    for password in ["pw", " p w\t", "pw\n", "\"pw\"", "PW=p\u{e4}%26 # x"] {
         client.call(&["CONFIG", "SET", "requirepass", password]).unwrap();
         for end in ["", "\n", "\r\n"] {
             // One line end at the end is not a part of the password.
@@ -150,14 +150,125 @@ fn a_fault_in_a_list_of_nodes_comes_with_its_position() {
 }
 
 #[test]
-fn white_space_and_quotes_in_a_refused_password_are_pointed_out() {
-    let server = Server::start(Flavour::Redis70, ServerOptions::new().password("pw"));
-    let url = format!("redis://{}", server.address());
-    for (password, says) in [("pw ", "white space"), ("pw\n\n", "more than one line"), ("'pw'", "in quotes")] {
-        let env = [("REDLEADER_REDIS_PASSWORD", password)];
-        let output = redleader(&["doctor", "--lock", "job", "--for", "0s", "--redis", &url], &env);
+fn mended_the_refusal_of_a_password_says_what_is_odd_about_it() {
+    let server = Server::start(Flavour::Redis70, ServerOptions::new().password("S3cr3t"));
+    for (in_url, password, says) in [
+        ("", "S3cr3t ", "white space"),
+        ("", "S3cr3t\n\n", "more than one line"),
+        ("", "\u{201c}S3cr3t\u{201d}", "in quotes"),
+        ("", "S3cr3t\u{200b}", "invisible"),
+        ("", "S3cr3t # shop", "a comment"),
+        ("", "REDIS_PASSWORD=S3cr3t", "name of a setting"),
+        ("", "requirepass S3cr3t", "name of a setting"),
+        ("", "UzNjcjN0Cg==", "base64"),
+        ("", "S3cr3t%26", "percent-encoded"),
+        (":S3cr3t%41@", "unused", "percent-decoded"),
+    ] {
+        let url = format!("redis://{in_url}{}", server.address());
+        let env = [("REDLEADER_REDIS_PASSWORD", password), ("REDLEADER_REDIS", &url)];
+        let output = redleader(&["doctor", "--lock", "job", "--for", "0s", "--ttl", "200s"], &env);
         let text = output.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(text.contains("WRONGPASS") && text.contains(says), "{password:?}: {output:?}");
+        assert!(
+            text.contains("WRONGPASS") && text.contains(says) && !text.contains("S3cr3t"),
+            "{password:?}: {output:?}"
+        );
+    }
+}
+
+/// What `run` has to say about these variables. It has no lock, so it does not start.
+fn complaints(variables: &[(&str, &str)]) -> String {
+    let mut command = Command::new(binary());
+    command.arg("run").env("REDLEADER_REDIS", "rediss://127.0.0.1:1");
+    command.envs(variables.iter().map(|(name, value)| (format!("REDLEADER_{name}"), value)));
+    let output = run("redleader", command, SOON);
+    assert_refused(&output, "--lock: is required");
+    output.stderr.split_once('\n').unwrap().1.to_owned()
+}
+
+#[test]
+fn mended_a_duration_with_two_readings_comes_with_both() {
+    let said = complaints(&[("TTL", "5M"), ("STOP_TIMEOUT", "10.000ms"), ("APP_GRACE", "3.600s")]);
+    let expected = [
+        "--ttl: has two readings: write 5min or 5months",
+        "--stop-timeout: has two readings: write 10000ms or 10ms",
+        "warning: --app-grace: 3.600s is read as a decimal fraction, and not as 3600s",
+    ];
+    assert_eq!(said.lines().collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn mended_words_may_be_in_any_case() {
+    let words = "ALLOW_UNSEEN_FAILOVER=True APP_DETECT=yes KUBE_LABEL=NO LOG_LEVEL=INFO LOG_FORMAT=Json PRIORITY=High TTL=8S \
+        STOP_SIGNAL=term ON_LOST=Signal=sigHup ON_EXIT=Restart STOP_TARGET=ALL LISTEN=Off CONTROL=OFF APP_READY=File:/a";
+    assert_eq!(complaints(&words.split(' ').filter_map(|word| word.split_once('=')).collect::<Vec<_>>()), "");
+}
+
+#[test]
+fn mended_urls_may_have_the_schemes_of_valkey() {
+    assert_eq!(complaints(&[("REDIS", "valkey://a valkeys://b")]), "");
+    // Only TLS needs an authority.
+    let is_tls = |url| !complaints(&[("REDIS", url), ("REDIS_CA_FILE", "/dev/null")]).is_empty();
+    assert_eq!(["valkey://a", "valkeys://a"].map(is_tls), [false, true]);
+}
+
+#[test]
+fn mended_a_list_is_read_alike_by_flags_and_the_library() {
+    for list in [
+        "redis://127.0.0.1:1\nredis://127.0.0.1:2\n",
+        "redis://127.0.0.1:1,redis://127.0.0.1:2,",
+        "redis://127.0.0.1:1\u{200b}\r\n\u{feff}# second\r\u{feff}redis://127.0.0.1:2",
+    ] {
+        assert_eq!(redleader::Nodes::new([list]).unwrap().names(), ["127.0.0.1:1", "127.0.0.1:2"]);
+        let output = redleader(&["doctor", "--redis", list, "--next", list], &[]);
+        assert!(output.stderr.starts_with("--lock: ") && output.stderr.lines().count() == 1, "{output:?}");
+    }
+    assert_eq!(redleader::Nodes::new(["redis://:p,w@a"]).unwrap().names(), ["a:6379"]);
+    assert!(complaints(&[("REDIS", "redis://a\u{ad}b")]).contains("URL 1 has an invisible character"));
+}
+
+#[test]
+fn mended_a_hook_loses_the_line_end_of_windows() {
+    let words = ["run", "--lock", "job", "--redis", "redis://127.0.0.1:1", "--listen", "off", "--control", "off"];
+    let output = redleader(&words, &[("REDLEADER_ON_ELECTED", "/no/such/hook\r")]);
+    assert!(output.stderr.contains("/no/such/hook: not found"), "{output:?}");
+    assert!(
+        complaints(&[("ON_ELECTED", "sh -c \u{201c}a b\u{201d}")]).contains("word 3 begins with a typographic quote")
+    );
+}
+
+#[test]
+fn mended_a_path_without_a_file_is_explained() {
+    for (name, value, says) in [
+        ("REDIS_CA_FILE", "~/ca.pem", "the file ~/ca.pem cannot be read: only a shell replaces"),
+        ("REDIS_FILE", "$HOME/nodes", "the file $HOME/nodes cannot be read: only a shell replaces"),
+        ("APP_READY", "file:${RUN}/ready", "only a shell replaces"),
+        ("REDIS_PASSWORD_FILE", "/no/such/password", "the file /no/such/password cannot be read: No such"),
+        ("REDIS_PASSWORD_FILE", "/S3cr3t/+A==", "its name is not shown"),
+        ("REDIS_CA_FILE", "-----BEGIN PRIVATE KEY-----\nS3cr3t", "PEM text, not a path"),
+    ] {
+        let said = complaints(&[(name, value)]);
+        assert!(said.contains(says) && !said.contains("S3cr3t"), "{said}");
+    }
+}
+
+#[test]
+fn mended_a_wrong_file_costs_a_few_lines() {
+    let directory = TempDir::new();
+    let said = complaints(&[("REDIS_FILE", path(&write(&directory, "nodes", "x\n".repeat(1000))))]);
+    assert!(said.len() < 500 && said.ends_with("the first of 1000 faults\n"), "{said}");
+}
+
+#[test]
+fn mended_a_p7b_is_refused_with_a_command_that_converts_it() {
+    let directory = TempDir::new();
+    own_authority(&directory, "ca", "P-256", "localhost");
+    let about = |file| complaints(&[("REDIS_CA_FILE", path(&directory.join(file)))]);
+    for form in ["PEM", "DER"] {
+        openssl(&directory, &["crl2pkcs7", "-nocrl", "-certfile", "ca.pem", "-outform", form, "-out", "FILE"]);
+        let said = about("FILE");
+        let advice = said.split('`').nth(1).unwrap_or_else(|| panic!("{said}"));
+        openssl(&directory, &advice.split(' ').skip(1).chain(["-out", form]).collect::<Vec<_>>());
+        assert_eq!(about(form), "");
     }
 }
 
@@ -386,7 +497,7 @@ fn a_list_of_nodes_can_be_written_in_many_ways() {
     let status = ["status", "--lock", "job", "--output", "json"];
     for text in [
         format!("{a}\n{b}\n{c}\n"),
-        format!("\u{feff}{a}\r\n{b}\r\n{c}"),
+        format!("\u{feff}{a}\r\n\u{feff}{b}\r\n{c}"),
         format!("{a}\r{b}\r{c}\r"),
         format!("{a} {b}\t{c}"),
         format!("{a},{b}, {c},"),
@@ -397,7 +508,7 @@ fn a_list_of_nodes_can_be_written_in_many_ways() {
             let output = redleader(&[&status[..], &["--redis-file", path(&file)]].concat(), &[]);
             assert!(output.code <= 1 && all(&output), "{text:?}: {output:?}");
         }
-        let output = redleader(&status, &[("REDLEADER_REDIS", text.trim_end_matches(','))]);
+        let output = redleader(&status, &[("REDLEADER_REDIS", &text)]);
         assert!(output.code <= 1 && all(&output), "{text:?} in a variable: {output:?}");
     }
     for (text, says) in [

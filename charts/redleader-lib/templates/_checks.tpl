@@ -103,7 +103,7 @@
 {{- range $variables -}}
 {{- if hasPrefix "REDLEADER_" .name }}{{ $_ := set $env (trimPrefix "REDLEADER_" .name) (ternary "?" .value (or (hasKey . "valueFrom") (contains "$(" (get . "value")))) }}{{ end -}}
 {{- end -}}
-{{- $servers := regexReplaceAll "/[0-9]+" (regexFindAll `(?i)rediss?://[^\s,]+` (regexReplaceAll "#.*" $env.REDIS "") -1 | join "," | include "redleader.listOf") "" | splitList "," -}}
+{{- $servers := regexReplaceAll "/[0-9]+" (regexFindAll `(?i)(redis|valkey)s?://[^\s,]+` (regexReplaceAll "#.*" $env.REDIS "") -1 | join "," | include "redleader.listOf") "" | splitList "," -}}
 {{- $isPartial := and .Values.wrap.enabled .Values.app.envFrom -}}
 {{- range $name, $other := dict "REDIS_CERT_FILE" "REDIS_KEY_FILE" "REDIS_KEY_FILE" "REDIS_CERT_FILE" "IF_HELD" "WAIT_AT_MOST" -}}
 {{- if and (get $env $name) (not (get $env $other)) (not $isPartial) }}{{ fail (printf "REDLEADER_%s needs REDLEADER_%s: set both or neither" $name $other) }}{{ end -}}

@@ -16,7 +16,7 @@ true
 {{- range until (int .Values.nodes.count) }}{{ $urls = append $urls (printf "redis://%s-node-%d:6379" $name .) }}{{ end -}}
 {{- else -}}
 {{- $scheme := ternary "rediss" "redis" .Values.redis.tls.enabled -}}
-{{- range .Values.redis.addresses }}{{ $urls = append $urls (ternary . (printf "%s://%s" $scheme .) (contains "://" .)) }}{{ end -}}
+{{- range .Values.redis.addresses }}{{ $urls = append $urls (ternary (regexReplaceAll "^(?i)valkey" . "redis") (printf "%s://%s" $scheme .) (contains "://" .)) }}{{ end -}}
 {{- end -}}
 {{- join "," $urls -}}
 {{- end -}}

@@ -2,7 +2,7 @@
 What each value may be, as YAML. `defaults` repeats values.yaml, which a template cannot read. A rule is about `values`, by
 their paths, and `variables`, without REDLEADER_. It has what its `form` has, and: a `pattern` for the whole text, one that is
 `never` in it, at most so many `bytes`, or `oneOf` some words; `must` ends the message. Text is trimmed unless `verbatim`,
-and loses all blanks if `compact`. A `map` has the keys that it `needs`.
+and loses all blanks if `compact`. `words` and those of `oneOf` may be typed in any case. A `map` has the keys that it `needs`.
 `keys` checks the keys of labels and annotations, and `references` also checks variables with `$(…)`.
 */}}
 {{- define "redleader.valueRules" -}}
@@ -12,11 +12,12 @@ and loses all blanks if `compact`. A `map` has the keys that it `needs`.
 {{- $ipv6 := printf `\[((H:){7}H|(H(:H){0,6})?::((H:){0,6}(H|%s))?)\]` $ipv4 | replace "H" `[[:xdigit:]]{1,4}` -}}
 {{- $node := printf `(([\w.-]|\$\(POD_NAMESPACE\))+|%s)(:(%s)?)?(/\d{0,9})?` $ipv6 $port -}}
 {{- $user := `(([^\s,/?#@%]|%[[:xdigit:]]{2})*@)?` -}}
-{{- $socket := `(redis\+)?unix:///[^\s,?#]+(\?db=\d{1,9})?` -}}
+{{- $socket := `((redis|valkey)\+)?unix:///[^\s,?#]+(\?db=\d{1,9})?` -}}
 {{- $registry := printf `([[:alnum:]]+([.-]+[[:alnum:]]+)*|%s)(:\d+)?` $ipv6 -}}
 {{- $repository := printf `(%s/)?P(/P)*` $registry | replace "P" `[a-z0-9]+((\.|__?|-+)[a-z0-9]+)*` -}}
 {{- $command := `([^''"\\]|\\.|''[^'']*''|"([^"\\]|\\.)*"|(^|\s)#[^\n]*)+` -}}
 {{- $signals := "TERM, INT, QUIT, HUP, USR1, USR2, WINCH, PWR, KILL" -}}
+{{- $signalWords := printf "%s, SIG%s" $signals (replace ", " ", SIG" $signals) -}}
 {{- $blank := `[\pZ\p{Cf}]` -}}
 defaults: {global: {}, openshift: false, image: {repository: redleader}, app: {image: ""}, wrap: {enabled: false}, appReady: {detect: true},
   redis: {existingSecretKey: password, tls: {enabled: false}}, nodes: {count: 3}, publish: {}, pdb: {}, rbac: {create: true},
@@ -25,7 +26,7 @@ forms:
   text: {must: be text and not a list or a map}
   switch: {pattern: '(?i)true|false|on|off|yes|no|', must: be true or false}
   number: {pattern: '\d{1,10}', from: 0, to: 4294967295, must: be a whole number from %d to %d}
-  duration: {pattern: '(\d{1,9}( *(ms|msec|millis)|(\.\d{1,3})? *(s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)) *)+', from: 1ms, to: 24h, must: 'be a duration from %s to %s, with units as in 500ms, 8s or 1m30s'}
+  duration: {pattern: '(?i)(\d{1,9}( *(ms|msec|millis)|(\.\d{1,3})? *(s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)) *)+', from: 1ms, to: 24h, must: 'be a duration from %s to %s, with units as in 500ms, 8s or 1m30s'}
   name: {pattern: '({{ $label }}(\.{{ $label }})*)?', bytes: 253, must: 'be the name of a Kubernetes object: small letters and digits, with - or . between them'}
   namespace: {pattern: '{{ $label }}', bytes: 63, must: 'be the name of a namespace: up to 63 small letters and digits, with - between them'}
   annotation: {verbatim: true, keys: true, must: be text and not a list or a map}
@@ -58,8 +59,8 @@ rules:
 - {values: [lock], variables: [LOCK], bytes: 512, never: '^$|\p{Cc}|^{{ $blank }}|{{ $blank }}$|^".*"$|^''.*''$', must: 'be one line of up to 512 bytes, without quotes or invisible characters around it'}
 - {values: [lock], variables: [LOCK], pattern: '[^{}]*(\{[^{}]+\}[^{}]*)?', never: ':redleader(:tagged)?$', must: 'have no braces but one {tag}, and not end in :redleader or :redleader:tagged'}
 - {values: ["redis.addresses[]"], never: '^([A-Za-z+]+://)?[^/]*:[^/]*@', must: 'not have a password in it, which every reader of the release would see: put it in a Secret, and name that in redis.existingSecret'}
-- {values: ["redis.addresses[]"], pattern: '(?i:rediss?://)?{{ $user }}{{ $node }}|{{ $socket }}', must: 'be one Redis node, as HOST:PORT, [IPV6]:PORT, or a URL with redis:// or rediss:// and without parameters'}
-- {variables: [REDIS], pattern: '(((?i:rediss?://){{ $user }}{{ $node }}|{{ $socket }}|#[^\n]*)(\s*,\s*|\s+|$))+', never: '^[^\n]*,$', must: 'be URLs with redis:// or rediss://, with commas between them'}
+- {values: ["redis.addresses[]"], pattern: '(?i:(redis|valkey)s?://)?{{ $user }}{{ $node }}|{{ $socket }}', must: 'be one Redis node, as HOST:PORT, [IPV6]:PORT, or a URL with redis:// or rediss:// and without parameters'}
+- {variables: [REDIS], pattern: '(((?i:(redis|valkey)s?://){{ $user }}{{ $node }}|{{ $socket }}|#[^\n]*)(\s*,\s*|\s+|$))+', must: 'be URLs with redis:// or rediss://, with commas between them'}
 - {values: [redis.username], variables: [REDIS_USERNAME], pattern: '[^\s\p{Cc}]+', must: be a name without white space}
 - {values: [redis.existingSecretKey], pattern: '\.?[\w-][\w.-]*', bytes: 253, must: 'be a key of a Secret: letters, digits and - _ .'}
 - {form: duration, from: 100ms, values: [ttl], variables: [TTL]}
@@ -76,19 +77,19 @@ rules:
 - {form: number, to: 255, variables: [IF_HELD]}
 - {values: ["app.ports[].name"], pattern: '[a-z0-9]+(-[a-z0-9]+)*', never: '^[^a-z]*$', bytes: 15, must: 'be the name of a port: up to 15 small letters, digits and -, with at least one letter'}
 - {values: [listen], variables: [LISTEN], pattern: '({{ $ipv4 }}|{{ $ipv6 }})?:{{ $port }}', must: 'be :PORT or ADDRESS:PORT with a port from 1 to 65535, such as :9797'}
-- {variables: [CONTROL], pattern: 'off|@\S{1,107}|unix:(/[^/]|///)\S{0,105}|(127(\.\d+){3}|\[::1\]):{{ $port }}', must: 'be @NAME, unix:PATH, 127.0.0.1:PORT, or "off" in quotes'}
+- {variables: [CONTROL], words: ['off'], pattern: 'off|@\S{1,107}|unix:(/[^/]|///)\S{0,105}|(127(\.\d+){3}|\[::1\]):{{ $port }}', must: 'be @NAME, unix:PATH, 127.0.0.1:PORT, or "off" in quotes'}
 - {variables: [KUBE_PROXY], pattern: '(http://([\w.-]+|{{ $ipv6 }})(:{{ $port }})?/?)?', must: 'be http://HOST:PORT'}
-- {variables: [APP_DETECT], pattern: 'on|off|true|false||{{ $port }}( *, *{{ $port }})*', must: 'be on, off, or ports such as 8080,8443'}
-- {values: [appReady.check], variables: [APP_READY], pattern: 'http://(([\w.$()-]*\.)?\d*[A-Za-z$][\w$()-]*\.?|{{ $ipv4 }}|{{ $ipv6 }})(:({{ $port }}|\$\(\w+\)))?([/?][!-~]*)?|file:[^"''#\n]+|exec:{{ $command }}', must: 'be http://HOST:PORT/PATH, file:PATH or exec:COMMAND'}
+- {variables: [APP_DETECT], pattern: '(?i)on|off|true|false|yes|no||{{ $port }}( *, *{{ $port }})*,?', must: 'be on, off, or ports such as 8080,8443'}
+- {values: [appReady.check], variables: [APP_READY], never: '^(?i:file:) *(~|\$[A-Za-z_{])', pattern: '(?i:http)://(([\w.$()-]*\.)?\d*[A-Za-z$][\w$()-]*\.?|{{ $ipv4 }}|{{ $ipv6 }})(:({{ $port }}|\$\(\w+\)))?([/?][!-~]*)?|(?i:file):[^"''#\n]+|(?i:exec):{{ $command }}', must: 'be http://HOST:PORT/PATH, file:PATH with a full path, or exec:COMMAND'}
 - {values: [wrap.onElected, wrap.onSteppedDown], variables: [ON_ELECTED, ON_STEPPED_DOWN], pattern: '{{ $command }}', never: '^#[^\n]*$', must: be a command in which each quote is closed}
 - {values: [leadershipFile], pattern: '(/[^/:\p{Cc}]+){2,}', never: '\s#|/\.\.?(/|$)|^/redleader/', must: 'be a file in a directory of its own, such as /run/leadership/leader.json'}
-- {variables: [LEADERSHIP_FILE, REDIS_FILE, REDIS_PASSWORD_FILE, REDIS_CA_FILE, REDIS_CERT_FILE, REDIS_KEY_FILE], never: '^$|^["'']|\s#|\n|[/.]$', must: be the path of a file}
+- {variables: [LEADERSHIP_FILE, REDIS_FILE, REDIS_PASSWORD_FILE, REDIS_CA_FILE, REDIS_CERT_FILE, REDIS_KEY_FILE], never: '^$|^["''~\p{Pi}]|^-----|\$[A-Za-z_{].*/|\s#|\n|[/.]$', must: 'be the path of a file, without ~ or $NAME, which only a shell replaces'}
 - {values: ["preferZones[]"], variables: [ZONE], pattern: '[\w.-]{0,63}', must: 'be the name of one zone: up to 63 letters, digits and - _ .'}
-- {variables: [PREFER_ZONE], pattern: '[\w.-]{1,63}( *, *[\w.-]{1,63})*', must: be names of zones with commas between them}
+- {variables: [PREFER_ZONE], pattern: '[\w.-]{1,63}( *, *[\w.-]{1,63})*,?', must: be names of zones with commas between them}
 - {variables: [IDENTITY], pattern: '[\w.-]+', bytes: 253, must: 'be a name of letters, digits and - _ .'}
 - {variables: [POD_NAME, POD_NAMESPACE, POD_UID], pattern: '[[:alnum:].-]+', bytes: 253, must: 'be a name of letters, digits and - .'}
-- {values: [wrap.stopSignal], variables: [STOP_SIGNAL], pattern: '(SIG)?({{ replace ", " "|" $signals }})', must: 'be one of {{ $signals }}'}
-- {values: [wrap.onLost], variables: [ON_LOST], pattern: 'stop|exit|signal=(SIG)?({{ replace ", " "|" $signals }})', must: 'be stop, exit, or signal= and one of {{ $signals }}'}
+- {values: [wrap.stopSignal], variables: [STOP_SIGNAL], words: [{{ $signalWords }}], pattern: '(SIG)?({{ replace ", " "|" $signals }})', must: 'be one of {{ $signals }}'}
+- {values: [wrap.onLost], variables: [ON_LOST], words: [stop, exit, signal={{ replace ", " ", signal=" $signalWords }}], pattern: 'stop|exit|signal=(SIG)?({{ replace ", " "|" $signals }})', must: 'be stop, exit, or signal= and one of {{ $signals }}'}
 - {values: [wrap.onExit], variables: [ON_EXIT], oneOf: [exit, restart, release]}
 - {values: [mode], oneOf: [label, readiness, gate]}
 - {values: [strategy.type], oneOf: [Recreate, RollingUpdate]}

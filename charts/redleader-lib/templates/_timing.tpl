@@ -3,7 +3,7 @@
 {{- define "redleader.milliseconds" -}}
 {{- $units := dict "ms" 1 "mil" 1 "s" 1000 "m" 60000 "h" 3600000 "d" 86400000 "w" 604800000 -}}
 {{- $total := 0 -}}
-{{- range regexFindAll "[0-9.]{1,15} *(ms|mil|[smhdw])" . -1 -}}
+{{- range regexFindAll "[0-9.]{1,15} *(ms|mil|[smhdw])" (lower .) -1 -}}
 {{- $total = add $total (mulf (regexFind "[0-9.]+" .) (regexFind "[a-z]+" . | get $units)) -}}
 {{- end -}}
 {{- $total -}}
@@ -13,6 +13,21 @@
 {{- define "redleader.duration" -}}
 {{- $all := int64 . -}}
 {{- if mod $all 1000 }}{{ $all }}ms{{ else }}{{ div $all 1000 }}s{{ end -}}
+{{- end -}}
+
+{{/* Both readings of a text such as 5M, 10.000ms or 1.30h; empty if it has one. */}}
+{{- define "redleader.twoReadings" -}}
+{{- $readings := "" -}}
+{{- range $form, $both := dict
+  `([\d.]+) *M` "${1}min for minutes, or months in days"
+  `([1-9]\d*)[.,]000 *(\pL+)` "${1}000${2} or ${1}${2}"
+  `([1-9]\d*)[.,](\d[1-9]|[1-9]0)0 *(\pL+)` "${1}${2}0${3} or ${1}.${2}${3}"
+  `(\d+)\.(15|30|45) *h` "${1}h${2}m, or the fraction in minutes"
+  `(\d+)\.(15|30|45) *(?:m|min)` "${1}m${2}s, or the fraction in seconds" -}}
+{{- $whole := printf `^(?:[\d.]+ *\pL+ *)*%s(?: *[\d.]+ *\pL+)*$` $form -}}
+{{- if regexMatch $whole $ }}{{ $readings = regexReplaceAll $whole $ $both }}{{ end -}}
+{{- end -}}
+{{- $readings -}}
 {{- end -}}
 
 {{/* All numbers in milliseconds, with the program's own defaults, as JSON. It takes variables without REDLEADER_. */}}

@@ -70,11 +70,11 @@ _rules.tpl, and of the chart's file values.rules.yaml. No message repeats a valu
 {{- $rule := .rule -}}{{- $given := index .in .key -}}
 {{- $text := ternary (toString $given) (toJson $given) (kindIs "string" $given) -}}
 {{- if not $rule.verbatim }}{{ $text = trim $text }}{{ end -}}
+{{- range or $rule.oneOf $rule.words }}{{ if eq (lower .) (lower $text) }}{{ $text = . }}{{ end }}{{ end -}}
 {{- $value := $text -}}{{- $must := $rule.must -}}
 {{- $isValid := and (not (has (kindOf $given) (list "map" "slice"))) (regexMatch (printf "^(?s:%s)$" ($rule.pattern | default ".*")) $text) -}}
 {{- if or (and $rule.never (regexMatch (toString $rule.never) $text)) (and $rule.bytes (gt (len $text) (int $rule.bytes))) }}{{ $isValid = false }}{{ end -}}
 {{- if $rule.oneOf -}}
-{{- range $rule.oneOf }}{{ if eq (lower .) (lower $text) }}{{ $value = . }}{{ end }}{{ end -}}
 {{- $isValid = has $value $rule.oneOf -}}{{- $must = printf "be one of %s" (join ", " $rule.oneOf) -}}
 {{- else if eq (toString $rule.form) "switch" -}}
 {{- $value = has (lower $text) (list "true" "on" "yes") -}}
@@ -85,11 +85,17 @@ _rules.tpl, and of the chart's file values.rules.yaml. No message repeats a valu
 {{- $millis := include "redleader.milliseconds" $text | int64 -}}{{- $must = printf $must $rule.from $rule.to -}}
 {{- $isValid = and $isValid (ge $millis (include "redleader.milliseconds" $rule.from | int64)) (le $millis (include "redleader.milliseconds" $rule.to | int64)) -}}
 {{- if not (regexMatch "^([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?$" $text) }}{{ $value = include "redleader.duration" $millis }}{{ end -}}
+{{- with include "redleader.twoReadings" $text -}}
+{{- /* The program accepts a decimal point in such a variable, and warns of it. */ -}}
+{{- $isValid = and $isValid $.variable (not (contains "M" $text)) -}}
+{{- $value = $text -}}{{- $must = printf "be a duration with one reading: write %s" . -}}
+{{- end -}}
 {{- else if and $isValid $rule.compact -}}
 {{- $value = nospace $text -}}
 {{- else if and $isValid (not (or (kindIs "string" $given) (regexMatch "^-?[0-9]{1,15}$" $text) (and $rule.verbatim (kindIs "bool" $given)))) -}}
 {{- $isValid = false -}}{{- $must = "be in quotes: without them, YAML reads 1.10 as 1.1 and no as false" -}}
 {{- end -}}
+{{- if and (not $isValid) (regexMatch `\p{Cf}` $text) }}{{ $must = print $must "; it has an invisible character: type it again" }}{{ end -}}
 {{- if not $isValid }}{{ fail (printf "%s must %s" .name $must) }}{{ end -}}
 {{- $_ := set .in .key $value -}}
 {{- end -}}

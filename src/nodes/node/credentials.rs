@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use tokio::task::spawn_blocking;
 
-use crate::input;
+use crate::input::{self, ReadError, secret};
 use crate::nodes::error::{self, Failure};
 use crate::nodes::node::settings::{NodeSettings, Password};
 use crate::nodes::url::Secret;
@@ -16,20 +16,28 @@ use redleader_core::reply::{Cause, Kind};
 pub(super) struct Credentials {
     username: Option<String>,
     password: Option<Secret>,
-    is_from_file: bool,
+    source: Source,
+}
+
+/// How the password was given.
+#[derive(Debug, PartialEq, Eq)]
+enum Source {
+    Verbatim,
+    File,
+    DecodedUrl,
 }
 
 impl Credentials {
     /// The URL has priority.
     pub(super) async fn read(settings: &NodeSettings) -> Result<Self, Failure> {
         let username = settings.url.username.clone().or_else(|| settings.username.clone());
-        let password = match (&settings.url.password, &settings.password) {
-            (Some(secret), _) | (None, Password::Value(secret)) => Some(secret.clone()),
-            (None, Password::File(path)) => Some(read_password(path.clone()).await?),
-            (None, Password::None) => None,
+        let (password, source) = match (&settings.url.password, &settings.password) {
+            (Some(secret), _) if settings.url.is_password_decoded => (Some(secret.clone()), Source::DecodedUrl),
+            (Some(secret), _) | (None, Password::Value(secret)) => (Some(secret.clone()), Source::Verbatim),
+            (None, Password::File(path)) => (Some(read_password(path.clone()).await?), Source::File),
+            (None, Password::None) => (None, Source::Verbatim),
         };
-        let is_from_file = settings.url.password.is_none() && matches!(settings.password, Password::File(_));
-        Ok(Self { username, password, is_from_file })
+        Ok(Self { username, password, source })
     }
 
     /// The arguments of AUTH, if it is needed.
@@ -46,7 +54,7 @@ impl Credentials {
     pub(super) fn explain(&self, failure: Failure) -> Failure {
         let Failure { kind, text } = failure;
         let is_empty = self.password.as_ref().is_some_and(|password| password.expose().is_empty());
-        let kind = if kind.general() == Kind::Auth && is_empty && self.is_from_file {
+        let kind = if kind.general() == Kind::Auth && is_empty && self.source == Source::File {
             Kind::Exact(Cause::PasswordFile)
         } else if kind == Kind::Exact(Cause::NoPassword) && self.auth().is_some() {
             // A password was sent, but a proxy did not pass it on.
@@ -62,23 +70,20 @@ impl Credentials {
 
     /// What is unusual about the credentials.
     fn doubt(&self) -> Option<String> {
-        let of = |name: &str, text: &str| {
-            let doubt = input::doubt(text).or_else(|| is_variable(text).then_some("is a variable without its value"));
-            doubt.map(|doubt| format!("the {name} {doubt}: is that right?"))
-        };
-        let password = self.password.as_ref().and_then(|password| of("password", password.expose()));
-        password.or_else(|| of("user name", self.username.as_deref()?)).or_else(|| {
-            let is_alone = self.username.is_some() && self.password.is_none();
-            is_alone
-                .then(|| "there is a user name and no password: a password alone is redis://:PASSWORD@HOST".to_owned())
-        })
+        let password = self.password.as_ref().and_then(|password| secret::doubt(password.expose()));
+        let decoded =
+            (self.source == Source::DecodedUrl).then_some("was percent-decoded, since a URL needs %25 for a `%`");
+        let username = self.username.as_deref().and_then(secret::doubt);
+        let doubts = [("password", password), ("user name", username), ("password", decoded)];
+        doubts.into_iter().find_map(|(name, doubt)| Some(format!("the {name} {}: is that right?", doubt?))).or_else(
+            || {
+                let is_alone = self.username.is_some() && self.password.is_none();
+                is_alone.then(|| {
+                    "there is a user name and no password: a password alone is redis://:PASSWORD@HOST".to_owned()
+                })
+            },
+        )
     }
-}
-
-/// `$(NAME)` or `${NAME}`, which Kubernetes and shells leave unchanged if they do not know the name.
-fn is_variable(text: &str) -> bool {
-    let name = |open, close| text.strip_prefix(open).and_then(|rest: &str| rest.strip_suffix(close));
-    name("$(", ')').or_else(|| name("${", '}')).is_some_and(|name| !name.is_empty())
 }
 
 async fn read_password(path: PathBuf) -> Result<Secret, Failure> {
@@ -87,7 +92,9 @@ async fn read_password(path: PathBuf) -> Result<Secret, Failure> {
     let read = read.await.unwrap_or_else(|error| Err(io::Error::other(error).into()));
     let text = read.map_err(|error| {
         let cause = if error::is_out_of_files(&error) { Cause::OpenFiles } else { Cause::PasswordFile };
-        Failure::new(Kind::Exact(cause), format!("password file {name}: {error}"))
+        // That error has the path, unless it may be the password itself.
+        let name = if matches!(error, ReadError::Open { .. }) { String::new() } else { format!(" {name}") };
+        Failure::new(Kind::Exact(cause), format!("password file{name}: {error}"))
     })?;
     Ok(Secret::new(input::password(&text)))
 }
@@ -118,7 +125,7 @@ mod tests {
             let credentials = Credentials {
                 username: username.map(str::to_owned),
                 password: password.map(Secret::new),
-                is_from_file: false,
+                source: Source::Verbatim,
             };
             let refused = credentials.explain(Failure::new(Kind::Auth, "WRONGPASS x"));
             assert_eq!(refused.text, format!("WRONGPASS x{doubt}"));
@@ -129,18 +136,15 @@ mod tests {
 
     #[test]
     fn an_empty_file_is_a_fault_of_the_file_and_a_password_that_a_proxy_keeps_was_given() {
-        let credentials = |password, is_from_file| Credentials {
-            username: None,
-            password: Some(Secret::new(password)),
-            is_from_file,
-        };
+        let credentials =
+            |password, source| Credentials { username: None, password: Some(Secret::new(password)), source };
         let missing = Kind::Exact(Cause::NoPassword);
         for (credentials, said, kind) in [
-            (credentials("", true), Kind::Auth, Kind::Exact(Cause::PasswordFile)),
-            (credentials("", false), Kind::Auth, Kind::Auth),
-            (credentials("pw", true), Kind::Auth, Kind::Auth),
-            (credentials("pw", true), missing, Kind::Auth),
-            (Credentials { username: None, password: None, is_from_file: false }, missing, missing),
+            (credentials("", Source::File), Kind::Auth, Kind::Exact(Cause::PasswordFile)),
+            (credentials("", Source::Verbatim), Kind::Auth, Kind::Auth),
+            (credentials("pw", Source::File), Kind::Auth, Kind::Auth),
+            (credentials("pw", Source::File), missing, Kind::Auth),
+            (Credentials { username: None, password: None, source: Source::Verbatim }, missing, missing),
         ] {
             assert_eq!(credentials.explain(Failure::new(said, "x")).kind, kind);
         }

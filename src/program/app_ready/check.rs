@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use thiserror::Error;
 use url::Url;
 
+use crate::input::typed;
+
 /// A check of the app.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Check {
@@ -44,14 +46,14 @@ impl Check {
     /// When it has none of these forms, or names a check that is not supported.
     pub fn parse(text: &str) -> Result<Self, CheckError> {
         let text = text.trim();
-        if let Some(path) = text.strip_prefix("file:") {
+        if let Some(path) = typed::after(text, "file:") {
             return if path.is_empty() { Err(CheckError::NoPath) } else { Ok(Self::File(PathBuf::from(path))) };
         }
-        if let Some(command) = text.strip_prefix("exec:") {
-            let words = shlex::split(command).filter(|words| words.first().is_some_and(|word| !word.is_empty()));
+        if let Some(command) = typed::after(text, "exec:") {
+            let words = typed::words(command).filter(|words| words.first().is_some_and(|word| !word.is_empty()));
             return words.map(Self::Exec).ok_or(CheckError::NoCommand);
         }
-        let has_scheme = |scheme: &str| text.get(..scheme.len()).is_some_and(|at| at.eq_ignore_ascii_case(scheme));
+        let has_scheme = |scheme: &str| typed::after(text, scheme).is_some();
         if ["https:", "unix:", "tcp:"].into_iter().any(has_scheme) {
             return Err(CheckError::Scheme);
         }

@@ -19,7 +19,7 @@ impl Environment {
         let mut environment = Self::without_ours();
         environment.0.extend(POD_VARIABLES.map(|variable| (variable.to_owned(), None)));
         if !redis.redis.is_empty() {
-            environment.set("REDLEADER_REDIS", redis.redis.join(","));
+            environment.set("REDLEADER_REDIS", redis.redis.join("\n"));
         }
         for (variable, value) in [
             ("REDLEADER_REDIS_FILE", &redis.redis_file),

@@ -1,9 +1,11 @@
 //! The app that leadership is for: its health check, and the file that it reads.
 
 use std::num::NonZeroU16;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::input::path::is_unexpanded;
+use crate::input::typed;
 use crate::program::app_ready::{AppReady, Check};
 use crate::program::cli::AppArgs;
 use crate::program::config::error::ValueError;
@@ -47,30 +49,27 @@ fn parse_detect(text: &str) -> Result<Option<Vec<u16>>, ValueError> {
     if let Ok(is_on) = value::switch(text) {
         return Ok(is_on.then(Vec::new));
     }
-    let ports = value::plain(text)?.split(',').map(|port| port.trim().parse().map(NonZeroU16::get));
+    let ports = typed::items(value::plain(text)?).map(|port| port.parse().map(NonZeroU16::get));
     ports.collect::<Result<_, _>>().map(Some).map_err(|_| ValueError::OneOf("on, off, or ports such as 8080,8443"))
 }
 
 fn parse_check(text: &str) -> Result<Check, ValueError> {
-    if value::is_quoted(text) {
-        return Err(ValueError::Quoted);
+    let text = typed::trim(text);
+    if let Some(path) = typed::after(text, "file:").filter(|path| !path.is_empty()) {
+        return future_path(path).map(Check::File);
     }
-    // A command is split as a shell would, which handles quotes and comments.
-    if !text.trim_start().starts_with("exec:") {
-        let path = text.trim().strip_prefix("file:");
-        let is_there = path.is_some_and(|path| Path::new(path).exists());
-        if !is_there && path.is_some_and(value::is_quoted) {
-            return Err(ValueError::Quoted);
-        }
-        if !is_there && (value::has_comment(text) || text.trim_start().starts_with('#')) {
-            return Err(ValueError::Comment);
-        }
-    }
-    // The URL library removes control characters, and would contact a different address.
-    if text.trim_start().starts_with("http") && text.trim().contains(char::is_control) {
+    // A command is split as a shell would, which handles quotes and comments. The URL library removes control
+    // characters, and would contact a different address.
+    if typed::after(text, "exec:").is_none() && value::plain(text)?.contains(char::is_control) {
         return Err(ValueError::ControlCharacter);
     }
     Ok(Check::parse(text)?)
+}
+
+/// The path of a file that need not exist yet.
+fn future_path(text: &str) -> Result<PathBuf, ValueError> {
+    let path = value::path(text)?;
+    if is_unexpanded(&path) { Err(ValueError::NotExpanded) } else { Ok(path) }
 }
 
 /// More frequent checks are a load of their own, and likely a wrong unit.
@@ -79,14 +78,7 @@ const MIN_APP_READY_EVERY: Duration = Duration::from_millis(10);
 const MAX_APP_TIME: Duration = Duration::from_hours(24);
 
 pub(super) fn file(args: &AppArgs, faults: &mut Faults) -> Option<PathBuf> {
-    let path = faults.not_empty("--leadership-file", args.leadership_file.as_deref())?;
-    if value::is_quoted(path) {
-        faults.add("--leadership-file", ValueError::Quoted);
-    }
-    if value::has_comment(path) {
-        faults.add("--leadership-file", ValueError::Comment);
-    }
-    let path = PathBuf::from(path.trim());
+    let path = faults.check("--leadership-file", future_path(args.leadership_file.as_deref()?))?;
     if path.file_name().is_none() || path.is_dir() {
         faults.add("--leadership-file", ValueError::Directory);
     }

@@ -1,10 +1,12 @@
 //! What can be wrong with the value of a flag or variable.
 //!
-//! No message repeats the value, which may be a secret in the wrong place.
+//! No message repeats a value that may be a secret in the wrong place.
 
 use thiserror::Error;
 
 use crate::input::ReadError;
+use crate::input::duration::DurationError;
+use crate::input::path::NOT_EXPANDED;
 use crate::nodes::node::TlsFileFault;
 use crate::nodes::url::NodeUrlError;
 use crate::program::app_ready::CheckError;
@@ -42,9 +44,6 @@ pub enum ValueError {
     /// Invisible characters around a lock's name, with which replicas would use different locks.
     #[error("begins or ends with white space or an invisible character: remove it")]
     OuterSpace,
-    /// A number without a unit.
-    #[error("has no unit: write it like 500ms, 8s or 1m30s")]
-    NoUnit,
     /// A negative number.
     #[error("must not be negative")]
     Negative,
@@ -57,6 +56,9 @@ pub enum ValueError {
     /// A directory where a file is needed.
     #[error("is a directory, not a file")]
     Directory,
+    /// A path that was meant for a shell.
+    #[error("its directory does not exist; {NOT_EXPANDED}")]
+    NotExpanded,
     /// Not a check of the app.
     #[error(transparent)]
     Check(#[from] CheckError),
@@ -64,8 +66,8 @@ pub enum ValueError {
     #[error("has an unclosed quote")]
     OpenQuote,
     /// Not a duration.
-    #[error("is not a valid duration: write it like 500ms, 8s or 1m30s")]
-    Duration,
+    #[error(transparent)]
+    Duration(#[from] DurationError),
     /// Not a percentage.
     #[error("needs the unit %: write it like 10% or 12.5%")]
     Percentage,
@@ -123,33 +125,6 @@ pub enum ValueError {
         position: usize,
         /// What is wrong with it.
         why: NodeUrlError,
-    },
-    /// A comment that may contain a URL, or a part of one.
-    #[error(
-        "{place} {position} has a URL or an `@` after a `#`: write each URL on a line of its own, and a `#` in a \
-         password as %23"
-    )]
-    UrlInComment {
-        /// "URL" or "line".
-        place: &'static str,
-        /// Its position, from 1.
-        position: usize,
-    },
-    /// A URL in quotes, as in a JSON or YAML list.
-    #[error("{place} {position} is in quotes: remove them")]
-    QuotedUrl {
-        /// "URL" or "line".
-        place: &'static str,
-        /// Its position, from 1.
-        position: usize,
-    },
-    /// Two commas in a row, or a comma at an end.
-    #[error("{place} {position} is empty")]
-    EmptyUrl {
-        /// "URL" or "line".
-        place: &'static str,
-        /// Its position, from 1.
-        position: usize,
     },
     /// A password on the command line.
     #[error(

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
+use crate::input::duration;
 use crate::program::config::error::ValueError;
 use crate::program::config::value;
 use crate::program::lines::Lines;
@@ -43,6 +44,15 @@ pub enum Fault {
     Timing(#[from] TimingError),
 }
 
+impl Fault {
+    const fn flag(&self) -> Option<&'static str> {
+        if let Self::Value { flag, .. } = self { Some(*flag) } else { None }
+    }
+}
+
+/// A wrong file has a fault in every line.
+const MAX_FAULTS_OF_FLAG: usize = 5;
+
 impl ConfigError {
     /// The faults.
     #[must_use]
@@ -53,8 +63,15 @@ impl ConfigError {
     /// What to print.
     #[must_use]
     pub fn lines(&self) -> Lines {
-        let warnings = self.warnings.iter().map(|warning| format!("warning: {warning}"));
-        self.faults.iter().map(ToString::to_string).chain(warnings).collect()
+        let mut lines = Lines::default();
+        for faults in self.faults.chunk_by(|one, next| one.flag().is_some() && one.flag() == next.flag()) {
+            faults.iter().take(MAX_FAULTS_OF_FLAG).for_each(|fault| lines.push(fault));
+            if let Some(flag) = faults.get(MAX_FAULTS_OF_FLAG).and_then(Fault::flag) {
+                lines.push(format_args!("{flag}: these are the first of {} faults", faults.len()));
+            }
+        }
+        self.warnings.iter().for_each(|warning| lines.push(format_args!("warning: {warning}")));
+        lines
     }
 }
 
@@ -100,12 +117,14 @@ impl Faults {
 
     /// An optional duration.
     pub(super) fn duration(&mut self, flag: &'static str, text: Option<&str>) -> Option<Duration> {
-        self.check(flag, value::duration(text?))
+        let parsed = self.check(flag, value::duration(text?))?;
+        self.warnings.extend(duration::doubt(text?).map(|doubt| format!("{flag}: {doubt}")));
+        Some(parsed)
     }
 
     /// Whether none of these flags has a fault.
     pub(super) fn has_none_of(&self, flags: &[&str]) -> bool {
-        !self.faults.iter().any(|fault| matches!(fault, Fault::Value { flag, .. } if flags.contains(flag)))
+        !self.faults.iter().filter_map(Fault::flag).any(|flag| flags.contains(&flag))
     }
 
     /// The configuration, if there is no fault.

@@ -36,8 +36,13 @@ pub(super) fn settings(args: &KubernetesArgs, pod: &Pod, faults: &mut Faults) ->
     let events = switch("--kube-events", &args.kube_events);
     let deletion_cost = switch("--kube-deletion-cost", &args.kube_deletion_cost);
     // As with the switches, an empty value counts as unset.
-    let lease = args.kube_lease.as_deref().filter(|name| !name.is_empty());
+    let lease = args.kube_lease.as_deref().filter(|name| !name.trim().is_empty());
     let lease = lease.and_then(|name| faults.check("--kube-lease", parse_object_name(name)));
+    if let Some(name) = lease.as_deref().filter(|name| value::switch(name).is_ok()) {
+        faults.warn(format!(
+            "--kube-lease: `{name}` is taken as the name of a Lease; for no Lease, leave the value empty"
+        ));
+    }
     let proxy = proxy(&args.api, faults);
     let wanted = [
         (label, "--kube-label"),
@@ -64,7 +69,7 @@ pub(super) fn settings(args: &KubernetesArgs, pod: &Pod, faults: &mut Faults) ->
 
 /// The HTTP proxy in front of the API server. An empty value counts as unset.
 pub(super) fn proxy(args: &ApiArgs, faults: &mut Faults) -> Option<Uri> {
-    let url = args.kube_proxy.as_deref().filter(|url| !url.is_empty())?;
+    let url = args.kube_proxy.as_deref().filter(|url| !url.trim().is_empty())?;
     faults.check("--kube-proxy", parse_proxy(url))
 }
 

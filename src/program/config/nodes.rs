@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use crate::input;
+use crate::input::{self, typed};
 use crate::nodes::node::{NodeSettings, Password, TlsFileError, TlsFiles};
 use crate::nodes::url::{NodeUrl, Secret};
+use crate::nodes::url_list;
 use crate::program::cli::RedisArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::fault::Faults;
@@ -32,7 +33,8 @@ pub(super) struct NodeList {
 impl NodeList {
     /// Reads flags and files. Faulty entries go to `faults`, and not to the list.
     pub(super) fn read(args: &RedisArgs, is_required: bool, faults: &mut Faults) -> Self {
-        let (in_flag, in_file) = (urls_of_flag(args, faults), urls_of_file(args, faults));
+        let in_flag = urls_of_values(FLAG, &args.redis, args.redis_is_on_argv, faults);
+        let in_file = urls_of_file(args, faults);
         // An empty file is accepted if the flag has nodes.
         let is_empty = in_flag.is_empty() && in_file.as_ref().is_some_and(Vec::is_empty);
         if is_empty && faults.has_none_of(&[FLAG, FILE_FLAG]) {
@@ -48,8 +50,8 @@ impl NodeList {
             faults.add(FLAG, ValueError::Required { variable: "REDLEADER_REDIS" });
         }
         // No Redis user name contains white space.
-        let username = faults.not_empty(USERNAME, args.redis_username.as_deref().map(str::trim));
-        if username.is_some_and(value::has_comment) {
+        let username = faults.not_empty(USERNAME, args.redis_username.as_deref().map(typed::trim));
+        if username.is_some_and(typed::has_comment) {
             faults.add(USERNAME, ValueError::Comment);
         }
         let password = password(args, faults);
@@ -111,7 +113,7 @@ fn users_without_password(flag: &str, urls: &[NodeUrl]) -> Vec<String> {
             url.name()
         )
     };
-    urls.iter().filter(|url| url.is_user_alone()).map(warning).collect()
+    urls.iter().filter(|url| url.is_user_alone()).take(MAX_NODES).map(warning).collect()
 }
 
 /// For a command that starts replicas, which read the list again.
@@ -128,44 +130,25 @@ pub(super) fn next(values: &[String], faults: &mut Faults) -> Option<Vec<NodeUrl
     if values.is_empty() {
         return None;
     }
-    let mut urls = Vec::new();
-    for (text, position) in values.iter().flat_map(|value| value.split(',')).zip(1..) {
-        let Some(url) = parse_url(FLAG, "URL", position, text, faults) else { continue };
-        if url.has_password() {
-            faults.add(FLAG, ValueError::PasswordOnArgv { position });
-        }
-        urls.push(url);
+    let urls = urls_of_values(FLAG, values, true, faults);
+    if urls.is_empty() && faults.has_none_of(&[FLAG]) {
+        faults.add(FLAG, ValueError::Empty);
     }
     check_list(FLAG, &urls, faults);
     Some(urls)
 }
 
-fn urls_of_flag(args: &RedisArgs, faults: &mut Faults) -> Vec<NodeUrl> {
+fn urls_of_values(flag: &'static str, values: &[String], is_on_argv: bool, faults: &mut Faults) -> Vec<NodeUrl> {
     let mut urls = Vec::new();
-    let mut position = 0;
-    for value in &args.redis {
-        let value = value.trim_start_matches('\u{feff}').trim();
-        if value::is_quoted(value) {
-            faults.add(FLAG, ValueError::Quoted);
-            continue;
+    if values.iter().any(|value| typed::is_quoted(typed::trim(value))) {
+        faults.add(flag, ValueError::Quoted);
+        return urls;
+    }
+    for (entry, position) in values.iter().flat_map(|value| url_list::of_value(value)).zip(1..) {
+        if is_on_argv && entry.as_ref().is_ok_and(NodeUrl::has_password) {
+            faults.add(flag, ValueError::PasswordOnArgv { position });
         }
-        let has_lines = value.contains(['\n', '\r']);
-        for (line, _) in lines(value) {
-            let Some(line) = without_comment(FLAG, "URL", position + 1, &line, faults) else { continue };
-            let line = if has_lines { line.trim_end_matches(',') } else { line };
-            if has_lines && line.is_empty() {
-                continue;
-            }
-            // In the flag, a comma always separates two URLs, and so does white space before a scheme.
-            for text in line.split(',').map(str::trim).flat_map(split_at_schemes) {
-                position += 1;
-                let Some(url) = parse_url(FLAG, "URL", position, text, faults) else { continue };
-                if args.redis_is_on_argv && url.has_password() {
-                    faults.add(FLAG, ValueError::PasswordOnArgv { position });
-                }
-                urls.push(url);
-            }
-        }
+        urls.extend(faults.check(flag, entry.map_err(|why| ValueError::Url { place: "URL", position, why })));
     }
     urls
 }
@@ -174,104 +157,10 @@ fn urls_of_flag(args: &RedisArgs, faults: &mut Faults) -> Vec<NodeUrl> {
 fn urls_of_file(args: &RedisArgs, faults: &mut Faults) -> Option<Vec<NodeUrl>> {
     let path = path(FILE_FLAG, args.redis_file.as_deref(), faults)?;
     let list = faults.check(FILE_FLAG, input::read_text(&path, input::MAX_LIST_BYTES))?;
-    let mut urls = Vec::new();
-    for (line, position) in lines(&list) {
-        let Some(line) = without_comment(FILE_FLAG, "line", position, &line, faults) else { continue };
-        // A comma may be a part of a password.
-        let parts = split_at_schemes(line).into_iter().map(|part| part.trim().trim_end_matches(','));
-        let parts = parts.filter(|part| !part.is_empty());
-        urls.extend(parts.filter_map(|text| parse_url(FILE_FLAG, "line", position, text, faults)));
-    }
-    Some(urls)
-}
-
-/// The lines and their numbers, with any kind of line end. A line end within a URL does not end the line: it came with
-/// the value of a variable in the URL, and [`NodeUrl::parse`] removes it.
-fn lines(text: &str) -> Vec<(String, usize)> {
-    let mut lines: Vec<(String, usize)> = Vec::new();
-    for (line, number) in text.split(if text.contains('\n') { '\n' } else { '\r' }).zip(1..) {
-        match lines.last_mut() {
-            Some((url, _)) if continues(url, line) => *url += &format!("\n{line}"),
-            Some(_) if line.trim().is_empty() => {}
-            Some(_) | None => lines.push((line.to_owned(), number)),
-        }
-    }
-    lines
-}
-
-/// Whether a line continues a URL with its next part: `@HOST`, `:PORT` or `/DATABASE`.
-fn continues(url: &str, line: &str) -> bool {
-    let database = line.strip_prefix('/').map(|rest| rest.split([',', ' ', '\r']).next().unwrap_or_default());
-    let is_late = line.starts_with(':') || database.is_some_and(|number| number.bytes().all(|b| b.is_ascii_digit()));
-    // A comment does not continue on the next line. Before an `@`, though, a `#` may be a part of a password.
-    let is_comment = value::has_comment(url) || url.trim_start().starts_with('#');
-    url.contains("://") && (line.starts_with('@') || is_late && !is_comment)
-}
-
-/// A line up to ` #`; `None` if nothing is left, or if the comment may contain a part of a URL.
-fn without_comment<'a>(
-    flag: &'static str,
-    place: &'static str,
-    position: usize,
-    line: &'a str,
-    faults: &mut Faults,
-) -> Option<&'a str> {
-    let line = line.trim();
-    let begins = |at: usize| at == 0 || line[..at].ends_with(char::is_whitespace);
-    let Some((at, _)) = line.match_indices('#').find(|(at, _)| begins(*at)) else { return Some(line) };
-    let (kept, comment) = line.split_at(at);
-    if kept.is_empty() {
-        return None;
-    }
-    let is_url = split_at_schemes(comment).len() > 1;
-    if is_url || comment.contains('@') && !kept.contains('@') {
-        faults.add(flag, ValueError::UrlInComment { place, position });
-        return None;
-    }
-    Some(kept.trim())
-}
-
-const SCHEMES: [&str; 4] = ["redis://", "rediss://", "unix:", "redis+unix:"];
-
-/// One part for each URL. A URL begins at a scheme after a comma or white space; either alone may be in a password.
-fn split_at_schemes(text: &str) -> Vec<&str> {
-    let begins = |at: usize| {
-        let is_apart = text[..at].ends_with(|before: char| before == ',' || before.is_whitespace());
-        let rest = &text.as_bytes()[at..];
-        is_apart
-            && SCHEMES
-                .iter()
-                .any(|scheme| rest.get(..scheme.len()).is_some_and(|head| head.eq_ignore_ascii_case(scheme.as_bytes())))
-    };
-    let mut parts = Vec::new();
-    let mut start = 0;
-    for (at, _) in text.char_indices() {
-        if at > 0 && begins(at) {
-            parts.push(&text[start..at]);
-            start = at;
-        }
-    }
-    parts.push(&text[start..]);
-    parts
-}
-
-fn parse_url(
-    flag: &'static str,
-    place: &'static str,
-    position: usize,
-    text: &str,
-    faults: &mut Faults,
-) -> Option<NodeUrl> {
-    let text = text.trim();
-    if text.is_empty() {
-        faults.add(flag, ValueError::EmptyUrl { place, position });
-        return None;
-    }
-    if text.starts_with(['"', '\'']) {
-        faults.add(flag, ValueError::QuotedUrl { place, position });
-        return None;
-    }
-    NodeUrl::parse(text).map_err(|why| faults.add(flag, ValueError::Url { place, position, why })).ok()
+    let urls = url_list::of_file(&list).into_iter().filter_map(|(entry, position)| {
+        faults.check(FILE_FLAG, entry.map_err(|why| ValueError::Url { place: "line", position, why }))
+    });
+    Some(urls.collect())
 }
 
 fn check_list(flag: &'static str, urls: &[NodeUrl], faults: &mut Faults) {
@@ -349,46 +238,6 @@ fn tls_files(args: &RedisArgs, are_used: bool, faults: &mut Faults) -> TlsFiles 
     files
 }
 
-/// The path as given, or without white space around it if there is no such file.
 fn path(flag: &'static str, text: Option<&str>, faults: &mut Faults) -> Option<PathBuf> {
-    let text = faults.not_empty(flag, text)?;
-    let path = PathBuf::from(text);
-    if path.exists() {
-        return Some(path);
-    }
-    let (text, path) = (text.trim(), PathBuf::from(text.trim()));
-    if path.exists() {
-        return Some(path);
-    }
-    for (is_so, why) in [(value::is_quoted(text), ValueError::Quoted), (value::has_comment(text), ValueError::Comment)]
-    {
-        if is_so {
-            faults.add(flag, why);
-            return None;
-        }
-    }
-    Some(path)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_line_end_within_a_url_does_not_end_the_line() {
-        for (text, expected) in [
-            ("redis://a\nredis://b", &["redis://a", "redis://b"][..]),
-            ("redis://:pw\n\n@a,redis://:pw\n\n@b", &["redis://:pw\n@a,redis://:pw\n@b"]),
-            ("redis://u\r:pw\r@a\r:1\r/0\rredis://b", &["redis://u\n:pw\n@a\n:1\n/0", "redis://b"]),
-            ("#redis://:pw\n@a\nredis://b", &["#redis://:pw\n@a", "redis://b"]),
-            ("# as in redis://a\n:1", &["# as in redis://a", ":1"]),
-            ("redis://a # first\n:1", &["redis://a # first", ":1"]),
-            ("redis://a\n/run/b", &["redis://a", "/run/b"]),
-            ("@a", &["@a"]),
-        ] {
-            let found: Vec<String> = lines(text).into_iter().map(|(line, _)| line).collect();
-            assert_eq!(found, expected, "{text:?}");
-        }
-        assert_eq!(lines("redis://:pw\n@a\n\nredis://b").last().unwrap().1, 4);
-    }
+    faults.check(flag, value::path(text?))
 }

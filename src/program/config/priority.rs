@@ -1,6 +1,7 @@
 //! Who should lead: `--priority`, or the order of zones.
 
 use crate::election::Priority;
+use crate::input::typed;
 use crate::program::cli::PriorityArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::fault::Faults;
@@ -14,12 +15,8 @@ const MAX_ZONE_BYTES: usize = 63;
 /// How many priorities are higher than this replica's.
 pub(super) fn rank(args: &PriorityArgs, faults: &mut Faults) -> Option<u8> {
     let priority = args.priority.as_deref().map(|priority| {
-        let priority = value::plain(priority).and_then(|priority| match priority {
-            "high" => Ok(Priority::High),
-            "medium" => Ok(Priority::Medium),
-            "low" => Ok(Priority::Low),
-            _ => Err(ValueError::OneOf("high, medium, low")),
-        });
+        let priority =
+            value::choice(priority, &[("high", Priority::High), ("medium", Priority::Medium), ("low", Priority::Low)]);
         faults.check("--priority", priority)
     });
     let Some(preferred) = args.prefer_zone.as_deref() else {
@@ -28,7 +25,8 @@ pub(super) fn rank(args: &PriorityArgs, faults: &mut Faults) -> Option<u8> {
     if priority.is_some() {
         faults.add("--priority", ValueError::Conflicts("--prefer-zone"));
     }
-    let preferred = value::plain(preferred).and_then(|zones| zones.split(',').map(zone).collect::<Result<Vec<_>, _>>());
+    let preferred =
+        value::plain(preferred).and_then(|zones| typed::items(zones).map(zone).collect::<Result<Vec<_>, _>>());
     let preferred = preferred
         .and_then(|zones| if zones.len() > MAX_ZONES { Err(ValueError::TooManyZones(MAX_ZONES)) } else { Ok(zones) });
     let preferred = faults.check("--prefer-zone", preferred)?;
@@ -41,7 +39,10 @@ pub(super) fn rank(args: &PriorityArgs, faults: &mut Faults) -> Option<u8> {
             None
         }
     };
-    let rank = preferred.iter().position(|zone| Some(*zone) == own).unwrap_or(preferred.len());
+    let rank = preferred
+        .iter()
+        .position(|zone| own.is_some_and(|own| own.eq_ignore_ascii_case(zone)))
+        .unwrap_or(preferred.len());
     u8::try_from(rank).ok()
 }
 

@@ -7,7 +7,6 @@ use tracing::level_filters::LevelFilter;
 use crate::nodes::node::NodeSettings;
 use crate::program::app_ready::AppReady;
 use crate::program::cli::{IdentityArgs, LogArgs, RunArgs};
-use crate::program::config::error::ValueError;
 use crate::program::config::fault::{Checked, ConfigError, Faults};
 use crate::program::config::kubernetes::{self, Pod};
 use crate::program::config::nodes::NodeList;
@@ -119,20 +118,20 @@ fn identity(args: &IdentityArgs, pod: &Pod, faults: &mut Faults) -> Option<Ident
 }
 
 fn log(args: &LogArgs, faults: &mut Faults) -> Option<LogSettings> {
-    let level = value::plain(&args.log_level).and_then(|level| match level {
-        "error" => Ok(LevelFilter::ERROR),
-        "warn" => Ok(LevelFilter::WARN),
-        "info" => Ok(LevelFilter::INFO),
-        "debug" => Ok(LevelFilter::DEBUG),
-        "trace" => Ok(LevelFilter::TRACE),
-        _ => Err(ValueError::OneOf("error, warn, info, debug, trace")),
-    });
-    let format = value::plain(&args.log_format).and_then(|format| match format {
-        "auto" => Ok(LogFormat::Auto),
-        "text" => Ok(LogFormat::Text),
-        "json" => Ok(LogFormat::Json),
-        _ => Err(ValueError::OneOf("auto, text, json")),
-    });
+    let level = value::choice(
+        &args.log_level,
+        &[
+            ("error", LevelFilter::ERROR),
+            ("warn", LevelFilter::WARN),
+            ("info", LevelFilter::INFO),
+            ("debug", LevelFilter::DEBUG),
+            ("trace", LevelFilter::TRACE),
+        ],
+    );
+    let format = value::choice(
+        &args.log_format,
+        &[("auto", LogFormat::Auto), ("text", LogFormat::Text), ("json", LogFormat::Json)],
+    );
     let (level, format) = (faults.check("--log-level", level), faults.check("--log-format", format));
     Some(LogSettings { level: level?, format: format? })
 }

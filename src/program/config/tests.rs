@@ -76,19 +76,20 @@ fn each_fault_is_one_line_that_names_its_flag() {
         ("--log-level loud", "--log-level: must be one of: error, warn, info, debug, trace".to_owned()),
         ("--log-format xml", "--log-format: must be one of: auto, text, json".to_owned()),
         (
-            "--redis-file /nowhere/S3cr3t",
-            "--redis-file: the file cannot be read: No such file or directory (os error 2)".to_owned(),
+            "--redis-file /nowhere/nodes",
+            "--redis-file: the file /nowhere/nodes cannot be read: No such file or directory (os error 2)".to_owned(),
         ),
         (
             "--redis-password-file /nowhere/S3cr3t",
-            "--redis-password-file: the file cannot be read: No such file or directory (os error 2)".to_owned(),
+            "--redis-password-file: the file cannot be read: No such file or directory (os error 2); its name is not \
+             shown, since it may be a secret in place of a path".to_owned(),
         ),
         ("--redis-ca-file /", "--redis-ca-file: the file cannot be read: is a directory".to_owned()),
         ("--redis-cert-file /dev/null", "--redis-cert-file: needs --redis-key-file".to_owned()),
         ("--redis-key-file /dev/null", "--redis-key-file: needs --redis-cert-file".to_owned()),
         ("--redis redis://A:6379/1", "--redis: a:6379 is named more than once: each node has one vote".to_owned()),
         ("--redis http://S3cr3t", "--redis: URL 4 must begin with redis://, rediss:// or unix://".to_owned()),
-        ("--redis redis://d,", "--redis: URL 5 is empty".to_owned()),
+        ("--redis redis://d,,", "--redis: URL 5 is empty".to_owned()),
         (
             "--redis redis://:S3cr3t@d",
             "--redis: URL 4 has a password, and every process can read the command line: use \
@@ -159,6 +160,7 @@ fn a_replica_waits_for_the_priorities_or_zones_before_its_own() {
         ("", 0, false),
         ("--priority high", 0, false),
         ("--priority low", 2, false),
+        ("--prefer-zone eu-1a,EU-1B, --zone eu-1b", 1, false),
         ("--prefer-zone eu-1a,eu-1b --zone eu-1a", 0, false),
         ("--prefer-zone eu-1a,eu-1b --zone eu-1b", 1, false),
         ("--prefer-zone eu-1a,eu-1b --zone eu-1c", 2, false),

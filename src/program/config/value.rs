@@ -1,9 +1,11 @@
 //! Parsers for the values of flags and variables.
 
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-pub(super) use crate::input::is_quoted;
+use crate::input::duration;
+use crate::input::typed::{self, QUOTES, has_comment, is_quoted, is_unseen};
 use crate::program::config::error::ValueError;
 use crate::program::http::ControlAddress;
 use redleader_core::name::LockName;
@@ -37,25 +39,18 @@ pub enum WaitFor {
     Quorum,
 }
 
-/// More digits than any useful duration has, and few enough that no sum of units overflows.
-const MAX_DIGITS: usize = 15;
-
 /// An empty value is off: a manifest without a value leaves one behind.
 pub(super) fn switch(text: &str) -> Result<bool, ValueError> {
-    if text.is_empty() {
+    if typed::trim(text).is_empty() {
         return Ok(false);
     }
-    match plain(text)? {
-        "on" | "true" => Ok(true),
-        "off" | "false" => Ok(false),
-        _ => Err(ValueError::OneOf("on, off, true, false")),
-    }
+    choice(text, &[("on", true), ("off", false), ("true", true), ("false", false), ("yes", true), ("no", false)])
 }
 
 /// A value without the blanks around it. Quotes and comments, which an env file may leave in a value, are an error of
 /// their own.
 pub(super) fn plain(text: &str) -> Result<&str, ValueError> {
-    let text = text.trim_matches(is_unseen);
+    let text = typed::trim(text);
     if text.is_empty() {
         return Err(ValueError::Empty);
     }
@@ -75,8 +70,10 @@ pub(super) fn choice<T: Copy>(text: &str, choices: &[(&str, T)]) -> Result<T, Va
     found.ok_or_else(|| ValueError::Choice(choices.iter().map(|(word, _)| *word).collect::<Vec<_>>().join(", ")))
 }
 
-pub(super) fn has_comment(text: &str) -> bool {
-    text.match_indices('#').any(|(at, _)| text[..at].ends_with(char::is_whitespace))
+/// The path as given if there is such a file, and else as a plain value.
+pub(super) fn path(text: &str) -> Result<PathBuf, ValueError> {
+    let existing = [text, typed::trim(text)].into_iter().find(|text| Path::new(text).exists());
+    existing.map_or_else(|| plain(text), Ok).map(PathBuf::from)
 }
 
 /// White space, and invisible characters that come with text from web pages, such as zero-width characters.
@@ -84,28 +81,17 @@ fn is_blank(letter: char) -> bool {
     letter.is_whitespace() || matches!(letter, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
 }
 
-/// Blanks, and every other character that is invisible or changes the order of its neighbours.
-fn is_unseen(letter: char) -> bool {
-    is_blank(letter)
-        || matches!(
-            letter,
-            '\u{34f}' | '\u{61c}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}' | '\u{180b}'..='\u{180f}'
-                | '\u{202a}'..='\u{202e}' | '\u{2061}'..='\u{206f}' | '\u{2800}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}'
-                | '\u{ffa0}' | '\u{fff0}'..='\u{fffb}' | '\u{1bca0}'..='\u{1bca3}' | '\u{1d173}'..='\u{1d17a}'
-                | '\u{e0000}'..='\u{e0fff}'
-        )
-}
-
 /// The name is used as the key, verbatim. Names that are surely a mistake are errors: depending on how a replica gets
 /// them, they would be different locks.
 pub(super) fn lock_name(name: &str) -> Result<LockName, ValueError> {
-    if name.trim_matches(is_unseen).is_empty() {
+    if typed::trim(name).is_empty() {
         return Err(ValueError::Empty);
     }
     if name.trim_matches(is_blank).len() < name.len() {
         return Err(ValueError::OuterSpace);
     }
-    if is_quoted(name) {
+    // Every shell and env file keeps other quotes, so those are only warned about.
+    if is_quoted(name) && ['"', '\''].iter().any(|quote| name.starts_with(*quote) && name.ends_with(*quote)) {
         return Err(ValueError::Quoted);
     }
     Ok(LockName::parse(name)?)
@@ -113,20 +99,14 @@ pub(super) fn lock_name(name: &str) -> Result<LockName, ValueError> {
 
 /// Why a valid name of a lock may be a mistake.
 pub(super) fn doubt_of_lock(name: &LockName) -> Option<&'static str> {
-    const QUOTES: [char; 17] = [
-        '"', '\'', '\u{b4}', '\u{ab}', '\u{bb}', '\u{2018}', '\u{2019}', '\u{201a}', '\u{201b}', '\u{201c}',
-        '\u{201d}', '\u{201e}', '\u{201f}', '\u{2039}', '\u{203a}', '\u{ff02}', '\u{ff07}',
-    ];
     let name = name.as_str();
-    let is_unreplaced =
-        |rest: &str| rest.starts_with(|letter: char| letter.is_ascii_alphabetic() || "_{(".contains(letter));
     if has_comment(name) {
         Some("contains ` #`, which a shell and some env files treat as a comment")
     } else if name.starts_with('#') {
         Some("begins with `#`, which a shell and some env files treat as a comment")
     } else if name.starts_with(QUOTES) || name.ends_with(QUOTES) {
         Some("has a quote at an end")
-    } else if name.split('$').skip(1).any(is_unreplaced) {
+    } else if typed::has_variable(name) {
         Some("contains a variable that was not replaced")
     } else if name.contains('`') {
         Some("contains a backquote, which a shell treats as a command")
@@ -142,23 +122,7 @@ pub(super) fn doubt_of_lock(name: &LockName) -> Option<&'static str> {
 }
 
 pub(super) fn duration(text: &str) -> Result<Duration, ValueError> {
-    let text = plain(text)?;
-    if text.starts_with('-') {
-        return Err(ValueError::Negative);
-    }
-    if text.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() > MAX_DIGITS) {
-        return Err(ValueError::TooLarge);
-    }
-    if text.bytes().all(|b| b.is_ascii_digit() || b == b'.') {
-        return Err(ValueError::NoUnit);
-    }
-    humantime::parse_duration(text).map_err(|error| match error {
-        humantime::DurationError::NumberOverflow => ValueError::TooLarge,
-        humantime::DurationError::Empty => ValueError::Empty,
-        humantime::DurationError::InvalidCharacter(_)
-        | humantime::DurationError::NumberExpected(_)
-        | humantime::DurationError::UnknownUnit { .. } => ValueError::Duration,
-    })
+    Ok(duration::parse(plain(text)?)?)
 }
 
 /// `10%` or `12.5%`, in thousandths.
@@ -188,7 +152,7 @@ pub(super) fn count(text: &str) -> Result<u32, ValueError> {
 pub(super) fn listen(text: &str) -> Result<Listen, ValueError> {
     let text = plain(text)?;
     let listen = match text.strip_prefix(':') {
-        _ if text == "off" => Some(Listen::Off),
+        _ if text.eq_ignore_ascii_case("off") => Some(Listen::Off),
         Some(port) if port.bytes().all(|byte| byte.is_ascii_digit()) => port.parse().map(Listen::Everywhere).ok(),
         _ => text.parse().map(Listen::At).ok(),
     };
@@ -198,7 +162,7 @@ pub(super) fn listen(text: &str) -> Result<Listen, ValueError> {
 /// `None` means off.
 pub(super) fn control(text: &str) -> Result<Option<ControlAddress>, ValueError> {
     match plain(text)? {
-        "off" => Ok(None),
+        text if text.eq_ignore_ascii_case("off") => Ok(None),
         text => Ok(Some(ControlAddress::parse(text)?)),
     }
 }
@@ -215,11 +179,7 @@ pub(super) fn output(text: &str) -> Result<Output, ValueError> {
 }
 
 pub(super) fn wait_for(text: &str) -> Result<WaitFor, ValueError> {
-    match plain(text)? {
-        "leader" => Ok(WaitFor::Leader),
-        "quorum" => Ok(WaitFor::Quorum),
-        _ => Err(ValueError::OneOf("leader, quorum")),
-    }
+    choice(text, &[("leader", WaitFor::Leader), ("quorum", WaitFor::Quorum)])
 }
 
 #[cfg(test)]
@@ -237,6 +197,16 @@ mod tests {
             ("6.2s", Ok(6200)),
             (" 8s ", Ok(8000)),
             ("0s", Ok(0)),
+            ("1 Min 500MS", Ok(60_500)),
+            ("10 000 ms", Ok(10_000)),
+            ("1.375s", Ok(1375)),
+            ("0.500ms", Ok(0)),
+            ("1H30M", Err("has two readings: write 30min or 30months")),
+            ("1s 2.500 msec", Err("has two readings: write 2500msec or 2.5msec")),
+            ("1.024ms", Err("has two readings: write 1024ms or 1.0240ms")),
+            ("3,600s", Err("has two readings: write 3600s or 3.6s")),
+            ("1,5s", Err("is not a valid duration: write it like 500ms, 8s or 1m30s")),
+            ("1 30s", Err("is not a valid duration: write it like 500ms, 8s or 1m30s")),
             ("", Err("is empty")),
             ("  ", Err("is empty")),
             ("0", Err("has no unit: write it like 500ms, 8s or 1m30s")),

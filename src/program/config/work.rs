@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
+use crate::input::typed;
 use crate::program::cli::WorkArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::fault::{Fault, Faults};
-use crate::program::config::value::plain;
+use crate::program::config::value::{choice, plain};
 use crate::program::exec::{OnExit, OnLost, Once, StopTarget};
 
 /// What to run while leading. The programs have not been searched for yet.
@@ -74,6 +75,9 @@ impl Work {
         let stop_target = faults.check("--stop-target", stop_target(&args.stop_target));
         let on_elected = faults.check("--on-elected", words(args.on_elected.as_deref()));
         let on_stepped_down = faults.check("--on-stepped-down", words(args.on_stepped_down.as_deref()));
+        warn_of_odd_words("CMD", &args.command, faults);
+        warn_of_odd_words("--on-elected", on_elected.as_deref().unwrap_or_default(), faults);
+        warn_of_odd_words("--on-stepped-down", on_stepped_down.as_deref().unwrap_or_default(), faults);
         Some(Self {
             command: args.command.clone(),
             on_elected: on_elected?,
@@ -141,33 +145,20 @@ fn code(text: &str) -> Result<u8, ValueError> {
 
 /// Whether the lock is kept after a failure.
 fn keep_after(text: &str) -> Result<bool, ValueError> {
-    match plain(text)? {
-        "success" => Ok(false),
-        "any" => Ok(true),
-        _ => Err(ValueError::OneOf("success, any")),
-    }
+    choice(text, &[("success", false), ("any", true)])
 }
 
 fn on_exit(text: &str) -> Result<OnExit, ValueError> {
-    match plain(text)? {
-        "exit" => Ok(OnExit::Exit),
-        "restart" => Ok(OnExit::Restart),
-        "release" => Ok(OnExit::Release),
-        _ => Err(ValueError::OneOf("exit, restart, release")),
-    }
+    choice(text, &[("exit", OnExit::Exit), ("restart", OnExit::Restart), ("release", OnExit::Release)])
 }
 
 fn stop_target(text: &str) -> Result<StopTarget, ValueError> {
-    match plain(text)? {
-        "all" => Ok(StopTarget::All),
-        "program" => Ok(StopTarget::Program),
-        _ => Err(ValueError::OneOf("all, program")),
-    }
+    choice(text, &[("all", StopTarget::All), ("program", StopTarget::Program)])
 }
 
 fn on_lost(text: &str) -> Result<OnLost, ValueError> {
-    let text = plain(text)?;
-    match (text, text.strip_prefix("signal=")) {
+    let text = plain(text)?.to_ascii_lowercase();
+    match (text.as_str(), text.strip_prefix("signal=")) {
         ("stop", _) => Ok(OnLost::Stop),
         ("exit", _) => Ok(OnLost::Exit),
         (_, Some(name)) => signal(name).map(OnLost::Signal),
@@ -178,15 +169,23 @@ fn on_lost(text: &str) -> Result<OnLost, ValueError> {
 /// A signal by its name, with or without SIG.
 fn signal(name: &str) -> Result<Signal, ValueError> {
     let name = plain(name)?;
-    let name = name.strip_prefix("SIG").unwrap_or(name);
-    let found = SIGNALS.iter().find(|(known, _)| *known == name).map(|(_, signal)| *signal);
-    found.ok_or(ValueError::OneOf("TERM, INT, QUIT, HUP, USR1, USR2, WINCH, PWR, KILL"))
+    choice(typed::after(name, "SIG").unwrap_or(name), &SIGNALS)
 }
 
-/// Splits a command into words as a shell would: with quotes, without expansions.
+/// Arguments are passed on as they are, even those that an editor has likely changed.
+fn warn_of_odd_words(flag: &str, words: &[OsString], faults: &mut Faults) {
+    let is_curly = |letter: char| !letter.is_ascii() && typed::QUOTES.contains(&letter);
+    let is_odd = |word: &str| word.starts_with(is_curly) || word.ends_with(['\r', '\u{a0}', '\u{200b}', '\u{feff}']);
+    if let Some(at) = words.iter().position(|word| word.to_str().is_some_and(is_odd)) {
+        let odd = "begins with a typographic quote, or ends in a CR or an invisible character";
+        faults.warn(format!("{flag}: word {} {odd}: is that right?", at + 1));
+    }
+}
+
+/// The words of a hook; none if there is no hook.
 fn words(text: Option<&str>) -> Result<Vec<OsString>, ValueError> {
     let Some(text) = text else { return Ok(Vec::new()) };
-    match shlex::split(text) {
+    match typed::words(text) {
         None => Err(ValueError::OpenQuote),
         Some(words) if words.is_empty() => Err(ValueError::Empty),
         Some(words) => Ok(words.into_iter().map(OsString::from).collect()),
@@ -200,8 +199,8 @@ mod tests {
     #[test]
     fn a_signal_has_a_name_with_or_without_sig() {
         assert_eq!(signal("TERM").unwrap(), Signal::TERM);
-        assert_eq!(signal("SIGQUIT").unwrap(), Signal::QUIT);
-        for bad in ["", "9", "term", "STOP", "SIGSIGTERM"] {
+        assert_eq!(signal("SigQuit").unwrap(), Signal::QUIT);
+        for bad in ["", "9", "STOP", "SIGSIGTERM"] {
             assert!(signal(bad).is_err(), "{bad}");
         }
         assert_eq!(on_lost("signal=USR1").unwrap(), OnLost::Signal(Signal::USR1));

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream, to_bytes};
-use axum::http::header::{ACCEPT, RETRY_AFTER};
+use axum::http::header::{ACCEPT, AUTHORIZATION, RETRY_AFTER};
 use axum::http::{HeaderMap, HeaderValue, Request, Response, Uri};
 use futures_util::StreamExt as _;
 use kube::core::params::{GetParams, ListParams, Patch, PatchParams, PostParams};
@@ -21,7 +21,9 @@ use tokio_rustls::rustls;
 use tracing::warn;
 
 use super::failure::Failure;
+use super::token::{TokenError, TokenFile};
 use crate::clock::{self, Moment};
+use crate::input::typed;
 use crate::metrics::publishing::Code;
 use crate::program::backoff::{sleep, spread};
 
@@ -44,7 +46,10 @@ pub enum ConnectError {
          automountServiceAccountToken must not be false)"
     )]
     InCluster(#[source] kube::config::InClusterError),
-    /// The authority, the token or the proxy cannot be used.
+    /// The token cannot be used.
+    #[error("cannot use the service account's token: {0}")]
+    Token(#[from] TokenError),
+    /// The authority or the proxy cannot be used.
     #[error("cannot use the service account's files or --kube-proxy: {0}")]
     Client(#[source] Box<kube::Error>),
     /// The process may open no more files.
@@ -52,10 +57,10 @@ pub enum ConnectError {
     Timer(#[source] std::io::Error),
 }
 
-/// The API server. Requests carry the token that the service account's file has now: `kube` reads the file every
-/// minute, and [`Api`] at once when the server refuses the token.
+/// The API server. Requests carry the token that the service account's file has now.
 pub struct Api {
     config: Config,
+    token: TokenFile,
     proxy: Option<String>,
     client: Mutex<Client>,
     reconnects: watch::Sender<u64>,
@@ -80,6 +85,7 @@ impl Api {
         // With two providers in the dependencies rustls panics at the first dial. An error means that one is installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut config = Config::incluster().map_err(ConnectError::InCluster)?;
+        let token = TokenFile::open(config.auth_info.token_file.take().unwrap_or_default().into())?;
         // The client would repeat a request for minutes, and what it says may be wrong by then.
         config.default_retry = false;
         config.connect_timeout = Some(REQUEST_LIMIT);
@@ -89,6 +95,7 @@ impl Api {
         let (reconnects, _) = watch::channel(0);
         Ok(Self {
             config,
+            token,
             proxy: proxy.map(ToString::to_string),
             client: Mutex::new(client),
             reconnects,
@@ -99,7 +106,7 @@ impl Api {
 
     /// The namespace of the service account, which is that of this pod.
     pub(super) fn namespace(&self) -> &str {
-        &self.config.default_namespace
+        typed::trim(&self.config.default_namespace)
     }
 
     /// The objects of kind `K` in `namespace`, or those without a namespace.
@@ -181,6 +188,7 @@ impl Api {
         mut request: Request<Vec<u8>>,
     ) -> Result<Response<kube::client::Body>, Failure> {
         request.headers_mut().insert(ACCEPT, HeaderValue::from_static("application/json"));
+        request.headers_mut().insert(AUTHORIZATION, self.token.authorization());
         let client = self.client.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let response = client.send(request.map(kube::client::Body::from)).await;
         let response = response.map_err(|why| Failure::of_connection(name, self.proxy.as_deref(), &why))?;
@@ -199,7 +207,7 @@ impl Api {
         Err(Failure::of_response(name, parts.status, &body))
     }
 
-    /// Drops all connections, and reads token and authority again, unless that has happened since `connection`.
+    /// Drops all connections, and reads the authority again, unless that has happened since `connection`.
     fn reconnect(&self, connection: u64) {
         if *self.reconnects.borrow() != connection {
             return;

@@ -7,8 +7,8 @@
 //!
 //! # Why `kube`'s client and request builder, and not `kube::Api`
 //!
-//! `kube` does well what every client in a pod needs: it finds the API server, trusts its authority, reads a rotated
-//! token again, uses a proxy, and builds the path and the media type of a request from the type of its object
+//! `kube` does well what every client in a pod needs: it finds the API server, trusts its authority, uses a proxy,
+//! and builds the path and the media type of a request from the type of its object
 //! ([`kube::core::Request`]). [`Api`] uses all of that. `kube::Api`, which adds typed results, does not fit on four
 //! counts. It cannot ask the server to give up when the client does, so a late request could overwrite a newer state.
 //! It drops the `Retry-After` header. It reads responses and lines of any length. And it ends each watch after 290
@@ -31,6 +31,7 @@ mod settings;
 mod routing;
 mod failure;
 mod api;
+mod token;
 mod containers;
 mod pod;
 mod own_pod;

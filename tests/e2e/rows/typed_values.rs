@@ -145,8 +145,12 @@ fn generated_files(cluster: &Cluster) {
 /// A key, what is typed, and a part of the manifest.
 const ACCEPTED: &[(&str, &str, &str)] = &[
     ("lock", "|¶shop", "value: \"shop\""),
-    ("ttl", "8.5 s", "value: \"8500ms\""),
-    ("extraEnv", "[{name: REDLEADER_LOG_LEVEL, value: DEBUG}]", "value: \"debug\""),
+    ("ttl", "8.5 S", "value: \"8500ms\""),
+    (
+        "extraEnv",
+        "[{name: REDLEADER_LOG_LEVEL, value: DEBUG}, {name: REDLEADER_ON_LOST, value: Signal=hup}]",
+        "value: \"debug\"",
+    ),
     ("app.env", "[{name: A, value: 10000000}, {name: B, value: true}]", "value: \"10000000\""),
     ("tolerations", "[{key: tier, value: 17}]", "value: \"17\""),
     ("image.repository", "null", "image: \"redleader:"),
@@ -159,6 +163,7 @@ const REFUSED: &[(&str, &str, &str)] = &[
     ("lock", "$(POD_NAME)", "write the name itself"),
     ("redis.addresses", "['::1:6379']", "[IPV6]:PORT"),
     ("clockMargin", "12.55%", "at most one decimal"),
+    ("stopTimeout", "10.000ms", "10000ms or 10ms"),
     ("connectTimeout", "25h", "from 1ms to 24h"),
     ("resources.limits.memory", "32MB", "such as 100m or 32Mi"),
     ("image.tag", "0.4", "in quotes"),

@@ -1,0 +1,102 @@
+//! Durations such as `500ms`, `8 s` and `1m30s`, and the forms that people read in two ways.
+
+use std::time::Duration;
+
+use thiserror::Error;
+
+use super::typed;
+
+/// More digits than any useful duration has, and few enough that no sum of units overflows.
+const MAX_DIGITS: usize = 15;
+
+/// Why a text is not a valid duration. Only the numbers of a well-formed one are repeated.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum DurationError {
+    /// A number alone.
+    #[error("has no unit: write it like 500ms, 8s or 1m30s")]
+    NoUnit,
+    /// Below zero.
+    #[error("must not be negative")]
+    Negative,
+    /// More than can be counted.
+    #[error("is too large")]
+    TooLarge,
+    /// Two readings, each in a form that has only one.
+    #[error("has two readings: write {0} or {1}")]
+    Ambiguous(String, String),
+    /// Anything else.
+    #[error("is not a valid duration: write it like 500ms, 8s or 1m30s")]
+    Form,
+}
+
+/// Reads a duration, with units in any case.
+///
+/// # Errors
+/// When it has no reading, or two.
+pub fn parse(text: &str) -> Result<Duration, DurationError> {
+    let text = typed::trim(text);
+    if text.starts_with('-') {
+        return Err(DurationError::Negative);
+    }
+    if parts(text).any(|(number, _)| number.split('.').any(|run| run.matches(char::is_numeric).count() > MAX_DIGITS)) {
+        return Err(DurationError::TooLarge);
+    }
+    if text.bytes().all(|b| b.is_ascii_digit() || b == b'.') {
+        return Err(DurationError::NoUnit);
+    }
+    let duration = humantime::parse_duration(&text.to_ascii_lowercase().replace(',', ".")).map_err(|error| {
+        if error == humantime::DurationError::NumberOverflow { DurationError::TooLarge } else { DurationError::Form }
+    })?;
+    parts(text).try_for_each(|(number, unit)| check(number, unit))?;
+    Ok(duration)
+}
+
+/// How a valid duration is read, if its point may have another meaning: as in `3.600s` or `1.30h`.
+#[must_use]
+pub fn doubt(text: &str) -> Option<String> {
+    parts(typed::trim(text)).find_map(|(number, unit)| {
+        let (whole, fraction) = number.split_once('.')?;
+        let other = match (unit.to_ascii_lowercase().as_str(), fraction) {
+            _ if is_thousands(whole, fraction) && fraction.ends_with('0') => format!("{whole}{fraction}{unit}"),
+            ("h", "15" | "30" | "45") => format!("{whole}h{fraction}m"),
+            ("m" | "min", "15" | "30" | "45") => format!("{whole}m{fraction}s"),
+            _ => return None,
+        };
+        Some(format!("{number}{unit} is read as a decimal fraction, and not as {other}"))
+    })
+}
+
+/// Each number with its unit.
+fn parts(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let numbers = text.split(char::is_alphabetic).map(str::trim).filter(|number| !number.is_empty());
+    let units = text.split(|letter: char| !letter.is_alphabetic()).filter(|unit| !unit.is_empty());
+    numbers.zip(units.chain([""]))
+}
+
+fn check(number: &str, unit: &str) -> Result<(), DurationError> {
+    if unit == "M" {
+        return Err(DurationError::Ambiguous(format!("{number}min"), format!("{number}months")));
+    }
+    // humantime skips blanks between digits, which is right only for groups of three.
+    if number.split_whitespace().skip(1).any(|group| group.split('.').next().is_some_and(|digits| digits.len() != 3)) {
+        return Err(DurationError::Form);
+    }
+    let Some((whole, fraction)) = number.split_once(['.', ',']) else { return Ok(()) };
+    // Three decimals of a second are common, and those of a smaller unit are not.
+    let is_small = ["ms", "mil", "u", "\u{b5}"].iter().any(|small| typed::after(unit, small).is_some());
+    let has_comma = number.contains(',');
+    if is_thousands(whole, fraction) && (is_small || has_comma) {
+        let decimal = match fraction.trim_end_matches('0') {
+            "" => whole.to_owned(),
+            three if is_small && three == fraction => format!("{whole}.{three}0"),
+            digits => format!("{whole}.{digits}"),
+        };
+        return Err(DurationError::Ambiguous(format!("{whole}{fraction}{unit}"), format!("{decimal}{unit}")));
+    }
+    if has_comma { Err(DurationError::Form) } else { Ok(()) }
+}
+
+fn is_thousands(whole: &str, fraction: &str) -> bool {
+    !whole.starts_with('0') && fraction.len() == 3
+}

@@ -1,0 +1,61 @@
+//! Why a server may have refused a password or user name. Each is tried as it is first, however odd it looks.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use percent_encoding::percent_decode_str;
+
+use super::typed;
+
+/// A form, and the words for it.
+type Sign = (fn(&str) -> bool, &'static str);
+
+/// The first one that fits counts.
+const SIGNS: [Sign; 13] = [
+    (str::is_empty, "is empty"),
+    (|text| text.contains(['\n', '\r']), "has more than one line"),
+    (|text| text.trim() != text, "begins or ends with white space"),
+    (|text| text.contains(is_hidden), "has an invisible character"),
+    (|text| typed::is_quoted(text.trim_end_matches([',', ';'])), "is in quotes"),
+    (|text| text.ends_with("\\n"), "ends with a backslash and an n"),
+    (typed::has_comment, "includes what looks like a comment"),
+    (is_variable, "is a variable without its value"),
+    (|text| text.contains("://") || text.starts_with('/') && text[1..].contains('/'), "looks like a URL or a path"),
+    (is_setting, "includes what looks like the name of a setting"),
+    (is_base64, "looks like base64, as under `data` in a Secret, and is not decoded"),
+    (|text| percent_decode_str(text).count() < text.len(), "looks percent-encoded, and is sent with its `%`"),
+    (|text| !text.is_ascii(), "has characters outside of ASCII, which an editor may have changed"),
+];
+
+/// What may be wrong, judging by the form. It repeats no part of the text.
+pub(crate) fn doubt(text: &str) -> Option<&'static str> {
+    SIGNS.iter().find(|(fits, _)| fits(text)).map(|(_, words)| *words)
+}
+
+fn is_hidden(letter: char) -> bool {
+    !matches!(letter, ' ' | '\t') && (letter.is_control() || typed::is_unseen(letter))
+}
+
+/// What Kubernetes, a shell or a template has not replaced.
+fn is_variable(text: &str) -> bool {
+    let is_between = |(open, close)| text.starts_with(open) && text.ends_with(close);
+    [("$(", ")"), ("${", "}"), ("{{", "}}"), ("<", ">")].into_iter().any(is_between)
+        || text.strip_prefix('$').is_some_and(is_variable_name)
+}
+
+fn is_variable_name(name: &str) -> bool {
+    name.len() > 1 && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_')
+}
+
+/// A whole line of an env file, of YAML, JSON or redis.conf.
+fn is_setting(text: &str) -> bool {
+    text.trim_end_matches('=').split_once(['=', ':', ' ']).is_some_and(|(name, _)| {
+        let lower = name.to_ascii_lowercase();
+        is_variable_name(name) || ["pass", "auth", "secret", "export"].iter().any(|word| lower.contains(word))
+    })
+}
+
+/// Base64 of text. Many good passwords are base64 of random bytes.
+fn is_base64(text: &str) -> bool {
+    let decoded = STANDARD.decode(text).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    decoded.is_some_and(|decoded| !decoded.trim_end().contains(char::is_control))
+}

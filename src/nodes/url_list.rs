@@ -1,0 +1,122 @@
+//! Several URLs in one text: a flag, a variable, a file, or a string of a Rust program (docs/input.md).
+
+use super::url::{NodeUrl, NodeUrlError, begins_with_scheme};
+use crate::input::typed;
+
+/// A URL of a list, or why there is none in its place.
+pub type Entry = Result<NodeUrl, NodeUrlError>;
+
+/// The entries of a value, in which every comma separates two.
+#[must_use]
+pub fn of_value(text: &str) -> Vec<Entry> {
+    let parse = |url: &str| if url.is_empty() { Err(NodeUrlError::Empty) } else { NodeUrl::parse(url) };
+    let mut entries = Vec::new();
+    let lines = lines(typed::trim(text));
+    for (line, _) in &lines {
+        match without_comment(line) {
+            Ok(None) => {}
+            // Where line ends separate the URLs, commas at the end of a line mean nothing.
+            Ok(Some(line)) if lines.len() > 1 => {
+                let urls = line.trim_end_matches(',').split_terminator(',').map(typed::trim);
+                entries.extend(urls.flat_map(split_at_schemes).map(parse));
+            }
+            Ok(Some(line)) => entries.extend(typed::items(line).flat_map(split_at_schemes).map(parse)),
+            Err(error) => entries.push(Err(error)),
+        }
+    }
+    entries
+}
+
+/// The entries of a file, with the numbers of their lines. Here a comma may be a part of a password.
+#[must_use]
+pub fn of_file(text: &str) -> Vec<(Entry, usize)> {
+    let mut entries = Vec::new();
+    for (line, number) in lines(text) {
+        match without_comment(&line) {
+            Ok(None) => {}
+            Ok(Some(line)) => {
+                let urls = split_at_schemes(line).into_iter().map(|url| url.trim_end_matches(is_separator));
+                entries.extend(urls.filter(|url| !url.is_empty()).map(|url| (NodeUrl::parse(url), number)));
+            }
+            Err(error) => entries.push((Err(error), number)),
+        }
+    }
+    entries
+}
+
+/// The lines and their numbers, with any kind of line end. A line end within a URL does not end the line: it came with
+/// the value of a variable in the URL, and [`NodeUrl::parse`] removes it.
+fn lines(text: &str) -> Vec<(String, usize)> {
+    let mut lines: Vec<(String, usize)> = Vec::new();
+    for (line, number) in text.replace("\r\n", "\n").split(['\n', '\r']).zip(1..) {
+        match lines.last_mut() {
+            Some((url, _)) if continues(url, line) => *url += &format!("\n{line}"),
+            Some(_) if typed::trim(line).is_empty() => {}
+            Some(_) | None => lines.push((line.to_owned(), number)),
+        }
+    }
+    lines
+}
+
+/// Whether a line continues a URL with its next part: `@HOST`, `:PORT` or `/DATABASE`.
+fn continues(url: &str, line: &str) -> bool {
+    let database = line.strip_prefix('/').map(|rest| rest.split([',', ' ']).next().unwrap_or_default());
+    let is_late = line.starts_with(':') || database.is_some_and(|number| number.bytes().all(|b| b.is_ascii_digit()));
+    // A comment does not continue on the next line. Before an `@`, though, a `#` may be a part of a password.
+    let is_comment = typed::has_comment(url) || typed::trim(url).starts_with('#');
+    url.contains("://") && (line.starts_with('@') || is_late && !is_comment)
+}
+
+/// A line up to ` #`; `None` if all of it is a comment.
+fn without_comment(line: &str) -> Result<Option<&str>, NodeUrlError> {
+    let line = typed::trim(line);
+    if line.starts_with('#') {
+        return Ok(None);
+    }
+    let (kept, comment) = line.split_at(typed::comment_start(line).unwrap_or(line.len()));
+    if split_at_schemes(comment).len() > 1 || comment.contains('@') && !kept.contains('@') {
+        return Err(NodeUrlError::InComment);
+    }
+    Ok(Some(typed::trim(kept)))
+}
+
+fn is_separator(letter: char) -> bool {
+    letter == ',' || typed::is_unseen(letter)
+}
+
+/// One part for each URL. A URL begins at a scheme after a separator; either alone may be in a password.
+fn split_at_schemes(text: &str) -> Vec<&str> {
+    let mut parts = Vec::new();
+    let mut start = 0;
+    for (at, _) in text.char_indices() {
+        if text[..at].ends_with(is_separator) && begins_with_scheme(&text[at..]) {
+            parts.push(&text[start..at]);
+            start = at;
+        }
+    }
+    parts.push(&text[start..]);
+    parts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_end_within_a_url_does_not_end_the_line() {
+        for (text, expected) in [
+            ("redis://a\nredis://b", &["redis://a", "redis://b"][..]),
+            ("redis://:pw\n\n@a,redis://:pw\n\n@b", &["redis://:pw\n@a,redis://:pw\n@b"]),
+            ("redis://u\r:pw\r@a\r:1\r/0\rredis://b", &["redis://u\n:pw\n@a\n:1\n/0", "redis://b"]),
+            ("#redis://:pw\n@a\nredis://b", &["#redis://:pw\n@a", "redis://b"]),
+            ("# as in redis://a\n:1", &["# as in redis://a", ":1"]),
+            ("redis://a # first\n:1", &["redis://a # first", ":1"]),
+            ("redis://a\n/run/b", &["redis://a", "/run/b"]),
+            ("@a", &["@a"]),
+        ] {
+            let found: Vec<String> = lines(text).into_iter().map(|(line, _)| line).collect();
+            assert_eq!(found, expected, "{text:?}");
+        }
+        assert_eq!(lines("redis://:pw\n@a\n\nredis://b").last().unwrap().1, 4);
+    }
+}

@@ -1,0 +1,109 @@
+//! Words of a server or another user, in every output. The servers are fakes, since real ones do not say such things.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpListener;
+use std::process::Command;
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::support::{Answer, Fake, FakeKubernetes, Process, Servers, binary, eventually, lease_path, run};
+
+const SOON: Duration = Duration::from_secs(30);
+const DANGEROUS: [char; 8] = ['\u{1b}', '\u{7}', '\u{7f}', '\u{85}', '\u{9b}', '\u{2028}', '\u{202e}', '\u{2066}'];
+
+fn forgery() -> String {
+    format!("theirs{}\nelected {}", String::from_iter(DANGEROUS), "long ".repeat(4000))
+}
+
+/// The output shows their words, and these have no effect.
+#[track_caller]
+fn assert_harmless(output: &str) {
+    assert!(output.contains("theirs") && !output.contains(DANGEROUS), "{output:?}");
+    for line in output.lines() {
+        assert!(!line.starts_with("elected") && line.matches("long").count() < 2000, "{line:?}");
+        assert!(!line.starts_with('{') || serde_json::from_str::<serde_json::Value>(line).is_ok(), "{line:?}");
+    }
+}
+
+/// A replica's log, once it has their words.
+fn log_of(mut command: Command, format: &str) -> String {
+    command.args(["--ttl", "1s", "--listen", "off", "--control", "off", "--log-format", format]);
+    let replica = Process::start("run", command);
+    eventually("their words are logged", SOON, || {
+        let log: String = replica.stderr().iter().map(|line| format!("{}\n", line.text)).collect();
+        log.contains("theirs").then_some(log)
+    })
+}
+
+fn redleader(words: &[&str], node: &str) -> Command {
+    let mut command = Command::new(binary());
+    command.args(words).env("REDLEADER_LOCK", "job").env("REDLEADER_REDIS", node);
+    command.env("REDLEADER_CONNECT_TIMEOUT", "10s");
+    command
+}
+
+#[test]
+fn mended_the_error_of_a_node_forges_nothing_fake() {
+    let node = Fake::start(|_| Answer::error(&format!("LOADING {}", forgery().replace('\n', " "))));
+    for format in ["text", "json"] {
+        assert_harmless(&log_of(redleader(&["run"], &node.url()), format));
+        let doctor = redleader(&["doctor", "--for", "0s", "--ttl", "200s", "--output", format], &node.url());
+        assert_harmless(&run("doctor", doctor, SOON).stdout);
+    }
+}
+
+#[test]
+fn mended_a_stranger_at_the_control_address_forges_nothing_fake() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let mut request = [0; 1024];
+            let _ = client.read(&mut request);
+            let report = json!({"lock": "job", "identity": "a", "reason": forgery()}).to_string();
+            let (status, body) = if request.starts_with(b"GET") { (200, report) } else { (409, forgery()) };
+            let _ = client
+                .write_all(format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes());
+        }
+    });
+    for words in [&["status"][..], &["status", "--output", "json"], &["drain"]] {
+        let command = redleader(&[words, &["--control", &address]].concat(), "redis://127.0.0.1:1");
+        let output = run("a command", command, SOON);
+        assert_harmless(&(output.stdout + &output.stderr));
+    }
+}
+
+/// A replica in the pod `a`.
+fn in_pod(kubernetes: &FakeKubernetes, nodes: &Servers, flags: &[&str]) -> Command {
+    kubernetes.add_pod("a");
+    let mut command = Command::new(kubernetes.pod_shell("a"));
+    command.args(["run", "--redis", &nodes.urls()[0], "--pod-name", "a", "--pod-namespace", "team-a"]).args(flags);
+    command.env("POD_UID", kubernetes.pod("a")["metadata"]["uid"].as_str().unwrap());
+    command.envs(["KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT"].into_iter().zip(kubernetes.host_and_port()));
+    command
+}
+
+#[test]
+#[ignore = "needs a mount namespace: make test"]
+fn mended_the_annotation_of_a_lease_forges_nothing_fake() {
+    let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
+    let metadata = json!({"name": "web", "annotations": {"redleader.dev/lock": forgery()}});
+    kubernetes.put(&lease_path("web"), json!({"metadata": metadata}));
+    assert_harmless(&log_of(in_pod(&kubernetes, &nodes, &["--lock", "job", "--kube-lease", "web"]), "text"));
+}
+
+#[test]
+#[ignore = "needs a mount namespace: make test"]
+fn mended_an_event_is_escaped_and_sent_with_a_token_that_an_editor_saved_fake() {
+    let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
+    let lock = format!("theirs{}.", "\u{202e}".repeat(160));
+    let mut command = in_pod(&kubernetes, &nodes, &["--lock", &lock, "--kube-events", "--ttl", "1s"]);
+    command.args(["--listen", "off", "--control", "off"]);
+    kubernetes.mount("a", "token", "\u{feff}first-t0ken.a\r\n".as_bytes());
+    let _replica = Process::start("run", command);
+    let event = eventually("there is an event", SOON, || kubernetes.events().pop());
+    let note = event["note"].as_str().unwrap();
+    assert_harmless(note);
+    assert!(note.len() <= 1024, "{note}");
+}
