@@ -302,6 +302,7 @@ fn command_everywhere(words: &[&str], urls: &[String]) -> Command {
     command
         .env("REDLEADER_LOCK", "job")
         .env("REDLEADER_TTL", "1s")
+        .env("REDLEADER_NODE_TIMEOUT", "200ms")
         .env("REDLEADER_REDIS_USERNAME", USER)
         .env("REDLEADER_REDIS_PASSWORD", SECRET);
     command

@@ -31,7 +31,7 @@ impl TokenFile {
         Ok(Self { last: Mutex::new(read(&path)?), path })
     }
 
-    /// The header with the token that the file has now, or with the last one while it cannot be read.
+    /// The header with the token that the file has now, or with the last one while it has none.
     pub(super) fn authorization(&self) -> HeaderValue {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         if let Ok(header) = read(&self.path) {
@@ -44,7 +44,7 @@ impl TokenFile {
 fn read(path: &Path) -> Result<HeaderValue, TokenError> {
     let text = input::read_text(path, input::MAX_PASSWORD_BYTES)?;
     let token = typed::trim(&text);
-    if typed::is_quoted(token) || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+    if token.is_empty() || typed::is_quoted(token) || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(TokenError::Form(path.to_owned()));
     }
     let mut header = HeaderValue::try_from(format!("Bearer {token}")).expect("visible ASCII is valid in a header");
