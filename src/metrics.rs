@@ -36,11 +36,11 @@ const FOREIGN: &str = "foreign";
 
 /// Each bucket is a series of every replica, so that there are few. Most are where values are expected.
 const ACQUIRE_DURATIONS: &[f64] = &[0.01, 0.1, 1.0];
-const EXTEND_DURATIONS: &[f64] = &[0.001, 0.0025, 0.005, 0.01, 0.05, 0.25, 1.0];
-/// For each node.
-const COMMAND_DURATIONS: &[f64] = &[0.001, 0.005, 0.025, 0.25];
+const EXTEND_DURATIONS: &[f64] = &[0.001, 0.0025, 0.005, 0.01, 0.05, 0.1, 0.25, 0.4, 1.0, 5.0];
+/// For each node. 0.4 is the default node timeout.
+const COMMAND_DURATIONS: &[f64] = &[0.001, 0.005, 0.025, 0.1, 0.25, 0.4, 1.0, 5.0];
 const RATIOS: &[f64] = &[0.3, 0.6, 0.9];
-const GAPS: &[f64] = &[0.01, 0.1, 1.0, 10.0, 100.0];
+const GAPS: &[f64] = &[0.01, 0.1, 1.0, 10.0, 30.0, 100.0, 1000.0];
 
 /// The metrics of one replica. Cheap to clone; all clones count into the same series.
 #[derive(Clone, Debug)]
@@ -332,12 +332,6 @@ impl Counts {
         for outcome in ReleaseOutcome::ALL {
             self.release_attempts.with_label_values(&[lock, outcome.as_str()]);
         }
-        for target in Target::ALL {
-            self.publish_errors.with_label_values(&[target.as_str(), Code::Other.as_str()]);
-            self.publish_pending.with_label_values(&[target.as_str()]);
-        }
-        // So that every code can be seen somewhere, even if nothing is published.
-        self.start_publisher(Target::Label);
         self.log_lines_dropped.with_label_values(NO_LABELS);
         self.extend_margin.with_label_values(&[lock]);
         self.failover_gap.with_label_values(&[lock]);

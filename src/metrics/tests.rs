@@ -45,6 +45,7 @@ fn the_list_of_definitions_is_what_is_served() {
     let mut leadership = leading(now);
     leadership.nodes[0].clock_offset_us = Some(1);
     leadership.nodes[0].clock_rate_ppm = Some(1);
+    metrics.publisher(Target::Label).pending(false);
     let text = metrics.render(&leadership, now, now);
     let served: BTreeSet<&str> = text
         .lines()

@@ -16,6 +16,7 @@ mod lanes;
 mod line;
 mod opened;
 mod opening;
+mod policy;
 pub mod probe;
 pub(crate) mod request;
 mod resolver;
@@ -370,6 +371,7 @@ impl Node {
                 Due::Silence(id, serial) => self.check_silence(around, now, id, serial),
                 Due::Close(id) => self.close_retired(around, now, id),
                 Due::Check(id) => self.check_server(id),
+                Due::Policy(id) => self.ask_policy(around, id),
             }
         }
         if self.is_needed && self.current.is_none() && now >= self.redials_at() {

@@ -348,7 +348,9 @@ impl Read {
     fn metrics(&mut self, text: &str) {
         let kinds: BTreeMap<&str, &str> =
             text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' ')).collect();
-        for (name, labels) in text.lines().filter(|line| !line.starts_with('#')).map(sample) {
+        // These replicas publish nothing in Kubernetes, and releases up to 0.3.0 had series for it all the same.
+        let lines = text.lines().filter(|line| !line.starts_with('#') && !line.starts_with("redleader_publish_"));
+        for (name, labels) in lines.map(sample) {
             let family = ["_bucket", "_count", "_sum"].iter().find_map(|part| name.strip_suffix(part));
             let kind = kinds.get(name.as_str()).or_else(|| kinds.get(family?)).expect("a sample has a type");
             let names = labels.keys().cloned().chain([format!("({kind})")]);

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::support::{
-    Flavour, Mode, Proxy, Replica, ReplicaOptions, Server, ServerOptions, Servers, ShiftedClock, eventually,
-    let_time_pass, stays_true,
+    Flavour, Mode, Proxy, Replica, ReplicaOptions, Server, ServerOptions, Servers, ShiftedClock, boot_ms, eventually,
+    let_time_pass,
 };
 
 const SOON: Duration = Duration::from_secs(20);
@@ -86,37 +86,83 @@ fn clocks_that_stand_still_are_logged_once_and_the_healthy_node_is_not_blamed() 
     assert!(warnings(&a).len() <= 8, "{:#?}", warnings(&a));
 }
 
+/// A node that hung runs the last extend when it goes on, and so shows the old leader's key again.
 #[test]
-fn the_gap_before_an_election_does_not_include_the_replicas_own_leadership() {
-    let servers = Servers::start(3);
-    let a = start("gap", "a", &servers.urls(), "1s");
-    a.wait_elected(1, SOON);
-    let led = Duration::from_secs(4);
-    stays_true("a leads", led, || a.leads());
-    assert_eq!(a.command(&["resign", "--for", "100ms"]).code, 0);
-    let ended = a.wait_for_message("stepped down", 1, SOON).number("boot_ms").unwrap();
-    let again = a.wait_elected(2, SOON);
-    let (gap, since) = (again.number("gap_ms").unwrap(), again.number("boot_ms").unwrap() - ended);
-    assert!(gap <= since + 1, "{gap} ms without a leader, though it led until {since} ms ago");
+fn mended_the_gap_before_an_election_is_the_whole_time_without_a_leader() {
+    let servers = Servers::start(1);
+    let [alone, first] = ["alone", "pair"].map(|lock| start(lock, "a", &servers.urls(), "2s"));
+    first.wait_elected(1, SOON);
+    let second = start("pair", "b", &servers.urls(), "2s");
+    let (leader, standby) = eventually("both locks are held", SOON, || {
+        let is_known = |(leader, standby): &(&Replica, &Replica)| {
+            leader.leads() && standby.leader_json()["holder"] == leader.identity()
+        };
+        [(&first, &second), (&second, &first)]
+            .into_iter()
+            .filter(|_| alone.leads() && second.connect().is_ok())
+            .find(is_known)
+    });
+    eventually("the node knows the script of an extend", SOON, || {
+        (leader.metric("extend_attempts_total", &[("outcome", "ok")]) > 0.0).then_some(())
+    });
+    servers[0].stop();
+    eventually("both step down", SOON, || {
+        [&alone, leader]
+            .iter()
+            .all(|replica| replica.logged("stepped down").len() == replica.logged("elected").len() && !replica.leads())
+            .then_some(())
+    });
+    leader.kill9();
+    let ended = boot_ms();
+    let_time_pass("the keys expire", Duration::from_secs(1));
+    servers[0].cont();
+    for replica in [&alone, standby] {
+        let elected = replica.wait_for_log("an election", SOON, |line| {
+            line.message() == "elected" && line.number("boot_ms") > Some(ended)
+        });
+        let began = elected.number("boot_ms").unwrap() - elected.number("gap_ms").unwrap();
+        assert!(began <= ended + 1, "{}: the gap began {} ms too late", replica.identity(), began - ended);
+        let own =
+            replica.logged("stepped down").iter().filter_map(|line| line.number("boot_ms")).rfind(|at| *at <= ended);
+        assert!(own.is_none_or(|own| began + 1 >= own), "its own leadership is no gap");
+    }
 }
 
 #[test]
-fn a_node_that_may_evict_the_lock_is_logged_once() {
+fn mended_a_node_that_may_evict_the_lock_is_logged_once_and_a_change_is_noticed() {
     let servers = Servers::start(3);
     for (name, value) in [("maxmemory", "100mb"), ("maxmemory-policy", "allkeys-lru")] {
         servers[1].cli(&["CONFIG", "SET", name, value]);
     }
-    let a = start("evicts", "a", &servers.urls(), "1s");
+    // The policy is read every 5 s. Looks are rare: a timeout would lead to a new connection, which reads it too.
+    let timing = ["--ttl", "5m", "--renew-every", "160ms", "--node-timeout", "160ms"];
+    let a = ReplicaOptions::new("evicts", "a", &servers.urls()).args(timing).start();
     let line = a.wait_for_message("node may evict the lock", 1, SOON);
     assert_eq!((line.text("level"), line.text("node")), ("WARN", servers[1].address().as_str()));
-    a.wait_elected(1, SOON);
-    // New connections find the same again.
-    for _ in 0..3 {
-        servers[1].cli(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]);
-        let extended = a.metric("extend_attempts_total", &[("outcome", "ok")]);
-        eventually("it extends", SOON, || {
-            (a.metric("extend_attempts_total", &[("outcome", "ok")]) > extended + 1.0).then_some(())
-        });
-    }
-    assert_eq!(a.logged("node may evict the lock").len(), 1);
+    let connects =
+        || a.metric("node_command_duration_seconds_count", &[("op", "connect"), ("node", &servers[1].address())]);
+    eventually("all answer", SOON, || (a.metric("node_up", &[]) == 3.0).then_some(()));
+    // A new connection finds the same again.
+    servers[1].cli(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]);
+    eventually("it connects again", SOON, || (connects() > 1.0).then_some(()));
+    servers[1].cli(&["CONFIG", "SET", "maxmemory-policy", "noeviction"]);
+    servers[2].cli(&["CONFIG", "SET", "maxmemory", "100mb", "maxmemory-policy", "volatile-ttl"]);
+    let evicts = |node: usize| a.metric("node_eviction_policy_bad", &[("node", &servers[node].address())]);
+    eventually("both changes are noticed", SOON, || ((evicts(1), evicts(2)) == (0.0, 1.0)).then_some(()));
+    assert_eq!(a.wait_for_message("node may evict the lock", 2, SOON).text("node"), servers[2].address());
+}
+
+#[test]
+fn mended_a_replica_that_wins_stops_reporting_the_list_of_its_predecessor() {
+    let servers = Servers::start(2);
+    let old = start("lists", "old", &servers.urls()[..1], "1s");
+    old.wait_elected(1, SOON);
+    // It cannot win before it has seen the other list.
+    servers[1].stop();
+    let new = start("lists", "new", &servers.urls(), "1s");
+    new.wait_for_message("lists differ", 1, SOON);
+    old.kill9();
+    servers[1].cont();
+    eventually("it leads", SOON, || new.leads().then_some(()));
+    assert_eq!(new.metric("list_mismatch", &[]), 0.0);
 }

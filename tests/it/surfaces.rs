@@ -210,7 +210,7 @@ fn flags_variables_and_defaults() {
 }
 
 /// Name, labels and kind of every metric of ours.
-const METRICS: [(&str, &[&str], &str); 41] = [
+const METRICS: [(&str, &[&str], &str); 39] = [
     ("leader_election_master_status", &["name"], "gauge"),
     ("redleader_acquire_attempts_total", &["lock", "outcome"], "counter"),
     ("redleader_acquire_duration_seconds", &["lock", "outcome"], "histogram"),
@@ -238,8 +238,6 @@ const METRICS: [(&str, &[&str], &str); 41] = [
     ("redleader_node_eviction_policy_bad", &["node"], "gauge"),
     ("redleader_node_quarantined", &["node"], "gauge"),
     ("redleader_node_up", &["node"], "gauge"),
-    ("redleader_publish_errors_total", &["target", "code"], "counter"),
-    ("redleader_publish_pending", &["target"], "gauge"),
     ("redleader_quarantine_seconds", &["lock"], "gauge"),
     ("redleader_quorum_reachable", &["lock"], "gauge"),
     ("redleader_quorum_required", &["lock"], "gauge"),
@@ -261,10 +259,8 @@ const KINDS: &str = "timeout dns connect tls tls-closed auth protected-mode nope
                      oom noreplicas busy clusterdown moved wrongtype database maxclients upstream sentinel unsupported \
                      newer-state bad-state no-run-id unseen-failover same-node clock protocol unknown";
 
-const TARGETS: &str = "label condition lease event deletion-cost predecessor";
-
 /// The values that a label of a metric may have; all of them are there from the start.
-const VALUES: [(&str, &str, &str); 12] = [
+const VALUES: [(&str, &str, &str); 9] = [
     ("redleader_state", "state", "starting standby campaigning leader stepping-down draining"),
     (
         "redleader_stepdowns_total",
@@ -278,17 +274,14 @@ const VALUES: [(&str, &str, &str); 12] = [
     ("redleader_node_errors_total", "kind", KINDS),
     ("redleader_node_command_duration_seconds_count", "op", "connect acquire extend"),
     ("redleader_holder_info", "holder", "a"),
-    ("redleader_publish_errors_total", "target", TARGETS),
-    ("redleader_publish_pending", "target", TARGETS),
-    ("redleader_publish_errors_total", "code", "400 401 403 404 409 422 429 5xx timeout connect tls other"),
 ];
 
 const BUCKETS: [(&str, &str); 5] = [
     ("redleader_acquire_duration_seconds", "0.01 0.1 1 +Inf"),
-    ("redleader_extend_duration_seconds", "0.001 0.0025 0.005 0.01 0.05 0.25 1 +Inf"),
-    ("redleader_node_command_duration_seconds", "0.001 0.005 0.025 0.25 +Inf"),
+    ("redleader_extend_duration_seconds", "0.001 0.0025 0.005 0.01 0.05 0.1 0.25 0.4 1 5 +Inf"),
+    ("redleader_node_command_duration_seconds", "0.001 0.005 0.025 0.1 0.25 0.4 1 5 +Inf"),
     ("redleader_extend_margin_ratio", "0.3 0.6 0.9 +Inf"),
-    ("redleader_failover_gap_seconds", "0.01 0.1 1 10 100 +Inf"),
+    ("redleader_failover_gap_seconds", "0.01 0.1 1 10 30 100 1000 +Inf"),
 ];
 
 /// A fleet has a hundred locks with three replicas each.
@@ -326,7 +319,7 @@ pub fn sample(line: &str) -> (String, BTreeMap<String, String>) {
 }
 
 #[test]
-fn metrics_their_labels_and_the_values_of_their_labels() {
+fn mended_metrics_their_labels_and_the_values_of_their_labels() {
     let servers = Servers::start(3);
     // With an app that is a condition, so that its gauge is there.
     let replica = ReplicaOptions::new("job", "a", &servers.urls())

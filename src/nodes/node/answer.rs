@@ -27,6 +27,8 @@ impl Node {
                 Some(form) => self.write(around, id, pending, form),
                 None => self.finish(around, id, pending, sent, &reply),
             }
+        } else {
+            self.report_policy(around);
         }
         // Even if nobody waited for the answer any more, the next request of its lock did.
         if let Some((lock, _)) = lane {

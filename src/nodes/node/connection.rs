@@ -95,13 +95,15 @@ enum Shape {
     Survey(u8),
     /// The server's identity alone.
     Check,
+    /// The section `memory` of INFO.
+    Policy,
 }
 
 impl Shape {
     const fn replies(self) -> usize {
         let questions = ServerIdentity::QUESTIONS.len();
         match self {
-            Self::One => 1,
+            Self::One | Self::Policy => 1,
             Self::Bracketed => 1 + 2 * questions,
             Self::Survey(count) => count as usize,
             Self::Check => questions,
@@ -124,6 +126,8 @@ pub(super) struct Connection {
     pub(super) run: RunId,
     /// A fail-over there could go unseen, so that it has no vote in elections (protocol rule 2).
     pub(super) hides_failover: bool,
+    /// The server may evict the lock's keys, by its latest answer.
+    pub(super) evicts: bool,
     /// It was replaced, and is closed at this moment (rule 16).
     pub(super) closes_at: Option<Moment>,
     /// NUMSUB is allowed, as far as is known.
@@ -154,6 +158,7 @@ impl Connection {
             id,
             run: server.run,
             hides_failover: server.hides_failover,
+            evicts: server.evicts,
             closes_at: None,
             may_count_subscribers: true,
             may_name_scripts: true,
@@ -242,9 +247,20 @@ impl Connection {
     pub(super) fn check_server(&mut self, patience: Duration) {
         if self.closes_at.is_none() {
             self.ask_who();
-            let asked = Asked::Unawaited { lane: None, acquire: None, patience };
-            self.flights.push_back(Flight { asked, sent: clock::now(), form: Form::default(), shape: Shape::Check });
+            self.push_own(Shape::Check, patience);
         }
+    }
+
+    /// Asks for the eviction policy. The answer updates [`Self::evicts`].
+    pub(super) fn ask_policy(&mut self, patience: Duration) {
+        command("INFO", &["memory"]).write_packed_command(&mut self.unwritten);
+        self.push_own(Shape::Policy, patience);
+    }
+
+    /// Notes a question of the connection itself.
+    fn push_own(&mut self, shape: Shape, patience: Duration) {
+        let asked = Asked::Unawaited { lane: None, acquire: None, patience };
+        self.flights.push_back(Flight { asked, sent: clock::now(), form: Form::default(), shape });
     }
 
     /// A release is no vote, so it does not matter which server answers it.
@@ -311,6 +327,12 @@ impl Connection {
             Shape::One => replies.pop(),
             Shape::Survey(_) => Some(Value::Array(replies)),
             Shape::Check => self.is_still(&replies).then_some(Value::Nil),
+            Shape::Policy => {
+                if let Some(Ok(memory)) = replies.first().map(info_text) {
+                    self.evicts = Info(memory).evicts();
+                }
+                Some(Value::Nil)
+            }
             Shape::Bracketed => {
                 let after = replies.split_off(ServerIdentity::QUESTIONS.len() + 1);
                 let answer = replies.pop()?;

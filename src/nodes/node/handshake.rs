@@ -178,8 +178,7 @@ async fn introduce(
         identity,
         // Two addresses of one server show the same id. Where it is hidden, the run has to do.
         replid: leading_hex(replication.get("master_replid").unwrap_or(run_id), 16).unwrap_or(run),
-        evicts: memory.get("maxmemory").is_some_and(|limit| limit != "0")
-            && memory.get("maxmemory_policy").is_some_and(|policy| policy != "noeviction"),
+        evicts: memory.evicts(),
         hides_failover,
         trip,
     })
@@ -253,6 +252,12 @@ pub(super) struct Info<'a>(pub(super) &'a str);
 impl<'a> Info<'a> {
     pub(super) fn get(&self, key: &str) -> Option<&'a str> {
         self.0.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':')).map(str::trim_end)
+    }
+
+    /// Whether the section `memory` shows a limit, and a policy that may evict the lock's keys.
+    pub(super) fn evicts(&self) -> bool {
+        self.get("maxmemory").is_some_and(|limit| limit != "0")
+            && self.get("maxmemory_policy").is_some_and(|policy| policy != "noeviction")
     }
 
     /// The role, unless it is that of a primary.

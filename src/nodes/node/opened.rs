@@ -45,6 +45,7 @@ impl Node {
         if server.is_watched {
             self.waiting.alarm(clock::now() + self.settings.redial, Due::Check(self.connections));
         }
+        self.schedule_policy(self.connections);
         around.heard.push_back(Heard::Connected(self.index, took));
         let was_idle = std::mem::take(&mut self.ended_idle);
         let is_same = self.last_run.replace(server.run) == Some(server.run);

@@ -30,6 +30,8 @@ pub(super) enum Due {
     Close(ConnectionId),
     /// The server behind the connection is asked who it is.
     Check(ConnectionId),
+    /// The server is asked for its eviction policy.
+    Policy(ConnectionId),
 }
 
 /// By whom a waiting request is found.
@@ -143,7 +145,7 @@ impl Waiting {
             let is_open = match due {
                 Due::Waiting(ticket) => self.requests.contains_key(&ticket),
                 Due::Flight(id, serial) | Due::Silence(id, serial) => is_unanswered(id, serial),
-                Due::Close(_) | Due::Check(_) => true,
+                Due::Close(_) | Due::Check(_) | Due::Policy(_) => true,
             };
             if is_open {
                 return Some(at);

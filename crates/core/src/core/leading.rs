@@ -40,6 +40,10 @@ impl Core {
         self.lock.largest_token = self.lock.largest_token.max(token);
         self.search.undecided = 0;
         self.lock.holder = None;
+        // The holder's list is now this replica's own, and a leader sends no survey that would find that out.
+        if std::mem::take(&mut self.lock.list_mismatch) {
+            self.report(Event::ListMismatch { differs: false, by: 0 });
+        }
         let gap = self.lock.last_led.map(|last| now.since(last));
         self.phase = Phase::Leading(Leading {
             attempt,

@@ -189,7 +189,10 @@ impl Core {
         // If the same holder is still there at the next look, that is no change to report.
         if let Some(holder) = self.lock.holder.as_mut().filter(|holder| now < holder.until) {
             holder.until = now;
-            self.lock.last_led = Some(now);
+            // The release of a key that has long shown no leadership ends none.
+            if self.lock.last_led.is_none_or(|last| now.since(last) < self.quarantine() * 2) {
+                self.lock.last_led = Some(now);
+            }
         }
         if let Phase::Waiting { look_at } = self.phase {
             self.search.woken = false;

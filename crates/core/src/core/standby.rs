@@ -226,10 +226,22 @@ impl Core {
         self.draws.jitter.between(low, high)
     }
 
+    /// Whether a key shows that its owner leads: it is new, or was extended while this replica watched. A key outlives a
+    /// crash, and a node that hung writes it again for an extend that is minutes old.
+    fn shows_leadership(&self, now: Moment, seen: &Holder) -> bool {
+        let slack = self.config.terms.timing.ttl() / 8;
+        match &self.lock.holder {
+            Some(known) if known.owner == seen.owner && seen.token.is_some() => {
+                now < known.until + slack && seen.until > known.until + slack
+            }
+            Some(_) | None => seen.owner.identity() != Some(self.config.identity.as_str()),
+        }
+    }
+
     pub(super) fn note_holder(&mut self, now: Moment, holder: Option<Holder>) {
         // A lock that is kept for a replica has no holder.
         let holder = holder.filter(|holder| !holder.owner.is_reservation());
-        if let Some(holder) = &holder {
+        if let Some(holder) = holder.as_ref().filter(|holder| self.shows_leadership(now, holder)) {
             self.lock.last_led = Some(now.min(holder.until));
         }
         let owner = |holder: &Option<Holder>| holder.as_ref().map(|holder| holder.owner.clone());
