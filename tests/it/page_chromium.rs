@@ -65,6 +65,15 @@ fn the_page_shows_a_hand_over_without_a_reload() {
     let said = page.text("#said");
     assert!(said.contains(&new) || said.contains("nobody"), "a screen reader announces nothing: {said}");
 
+    if setting("REDLEADER_PICTURES").is_some() {
+        for (name, dark) in [("status-light.png", false), ("status-dark.png", true)] {
+            let page = browser.page(View { size: (1100, 400), dark, scripts: true });
+            page.go(&url(second));
+            eventually("it is live", SOON, || (page.text("#live") == "Live").then_some(()));
+            keep(name, &page.screenshot());
+        }
+    }
+
     // The lease of a leader runs down between two extends, and an extend fills it again.
     let page = browser.page(LIGHT);
     page.go(&url(second));
@@ -78,7 +87,6 @@ fn the_page_shows_a_hand_over_without_a_reload() {
         last = present;
         (fell && rose).then_some(())
     });
-    keep("status-light.png", &page.screenshot());
     assert_eq!(page.complaints(), Vec::<String>::new());
 
     // When its replica is gone, the page says so, and does not show the old state as the present one.
@@ -98,7 +106,7 @@ fn the_page_is_accessible_in_every_view() {
     let leader = leader(&replicas);
     let browser = Browser::start();
     let views = [
-        ("status-dark.png", View { dark: true, ..LIGHT }),
+        ("status-dark-first.png", View { dark: true, ..LIGHT }),
         ("status-narrow.png", View { size: (360, 780), ..LIGHT }),
         ("status-narrow-dark.png", View { size: (360, 780), dark: true, scripts: true }),
         ("status-light-first.png", LIGHT),
