@@ -24,11 +24,11 @@ rules:
   # Annotations of each alert.
   additionalRuleAnnotations: {}
   # Where your copy of the repository is served, such as `https://git.example/redleader/blob/main`. Each alert then links
-  # to its page in docs/runbooks; without it, alerts have no link.
+  # to its page in docs/runbooks; without it, alerts only name the page.
   runbookUrl: ""
   # Alerts and recording rules to leave out, by name.
   exclude: []
-  # Severities that differ from the default, by alert: `RedleaderQuorumAtRisk: warning`.
+  # Severities that differ from the default, by alert: `RedleaderReplicasGone: critical`.
   severity: {}
   # How long the condition of an alert has to last, where that differs from the default: `RedleaderNodeDown: 30m`.
   for: {}
@@ -41,7 +41,7 @@ rules:
     quarantined: 0.25
     # RedleaderClockRateSuspicious: the error of a clock's rate that is accepted.
     clockRate: 0.01
-    # RedleaderNoLeader: how many hours a lock is missed after its last replica is gone. Lower it where whole workloads
+    # RedleaderReplicasGone: how many hours a lock is missed after its last replica is gone. Lower it where whole workloads
     # are removed often.
     missedHours: 24
 

@@ -38,7 +38,7 @@ fn the_thresholds_are_those_of_the_rules() {
         assert!(expression(alert).ends_with(&end), "{alert}: {}", expression(alert));
     }
     let seconds = default("rules.thresholds.missedHours").parse::<u32>().unwrap() * 3600;
-    assert_eq!(rules.matches(&format!("> time() - {seconds}")).count(), 1);
+    assert_eq!(rules.matches(&format!("> time() - {seconds}")).count(), 2);
 }
 
 #[test]

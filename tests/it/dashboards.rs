@@ -20,7 +20,7 @@ pub(crate) const TARGET_LABELS: [&str; 5] = ["cluster", "job", "namespace", "pod
 /// The part of Grafana's classic model that the dashboards use. Any other field is probably a typing error.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(crate) struct Dashboard {
+struct Dashboard {
     annotations: Annotations,
     description: String,
     editable: bool,
@@ -29,7 +29,7 @@ pub(crate) struct Dashboard {
     graph_tooltip: u8,
     id: Option<u64>,
     links: Vec<Link>,
-    pub(crate) panels: Vec<Panel>,
+    panels: Vec<Panel>,
     refresh: String,
     schema_version: u16,
     tags: Vec<String>,
@@ -38,7 +38,7 @@ pub(crate) struct Dashboard {
     #[serde(rename = "timepicker")]
     _timepicker: Map<String, Json>,
     timezone: String,
-    pub(crate) title: String,
+    title: String,
     uid: String,
     #[serde(rename = "version")]
     _version: u64,
@@ -108,21 +108,24 @@ struct Link {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(crate) struct Panel {
-    pub(crate) id: u64,
+struct Panel {
+    id: u64,
     #[serde(rename = "type")]
-    pub(crate) kind: String,
-    pub(crate) title: String,
+    kind: String,
+    title: String,
     grid_pos: Grid,
     #[serde(rename = "collapsed")]
     _collapsed: Option<bool>,
     panels: Option<Vec<Json>>,
+    interval: Option<String>,
+    #[serde(rename = "maxDataPoints")]
+    _max_data_points: Option<u16>,
     datasource: Option<Source>,
-    pub(crate) description: Option<String>,
-    pub(crate) field_config: Option<FieldConfig>,
+    description: Option<String>,
+    field_config: Option<FieldConfig>,
     options: Option<Map<String, Json>>,
     #[serde(default)]
-    pub(crate) targets: Vec<Target>,
+    targets: Vec<Target>,
     #[serde(default)]
     transformations: Vec<Transformation>,
 }
@@ -138,20 +141,22 @@ struct Grid {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct FieldConfig {
-    pub(crate) defaults: Defaults,
+struct FieldConfig {
+    defaults: Defaults,
     overrides: Vec<Override>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Defaults {
+struct Defaults {
     color: Map<String, Json>,
     unit: String,
     mappings: Vec<Mapping>,
     thresholds: Thresholds,
     custom: Option<Map<String, Json>>,
     decimals: Option<u8>,
+    #[serde(rename = "noValue")]
+    no_value: Option<String>,
     #[serde(rename = "min")]
     _min: Option<f64>,
     #[serde(rename = "max")]
@@ -197,12 +202,12 @@ struct Property {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(crate) struct Target {
+struct Target {
     datasource: Source,
     #[serde(rename = "editorMode")]
     _editor_mode: String,
-    pub(crate) expr: String,
-    pub(crate) legend_format: String,
+    expr: String,
+    legend_format: String,
     ref_id: String,
     range: Option<bool>,
     instant: Option<bool>,
@@ -259,12 +264,12 @@ struct Time {
     to: String,
 }
 
-pub(crate) fn dashboards() -> [Dashboard; 2] {
+fn dashboards() -> [Dashboard; 2] {
     [OVERVIEW, FLEET].map(|text| serde_json::from_str(text).unwrap_or_else(|error| panic!("a dashboard: {error}")))
 }
 
 /// Each query of a dashboard, with its place.
-pub(crate) fn queries(dashboard: &Dashboard) -> Vec<(String, String)> {
+fn queries(dashboard: &Dashboard) -> Vec<(String, String)> {
     let panels = dashboard.panels.iter().flat_map(|panel| {
         panel
             .targets
@@ -306,7 +311,11 @@ fn check_panel(panel: &Panel, place: &str) {
     if panel.kind == "state-timeline" || panel.kind == "timeseries" {
         let custom = config.defaults.custom.as_ref().unwrap_or_else(|| panic!("{place}: no custom"));
         assert_eq!(custom["spanNulls"], false, "{place}: a gap must be seen");
+        let has_bars = custom.get("drawStyle").is_some_and(|style| style == "bars");
+        assert!(!has_bars || panel.interval.as_deref() == Some("2m"), "{place}: an event must be one bar");
     }
+    let always_answers = panel.targets.iter().all(|target| target.expr.ends_with("or vector(0)"));
+    assert!(always_answers || config.defaults.no_value.is_some(), "{place}: it would say No data");
     assert!(!panel.targets.is_empty(), "{place}: no query");
     for target in &panel.targets {
         assert!(!target.legend_format.is_empty(), "{place}: no legend");
@@ -353,15 +362,19 @@ fn the_dashboards_follow_the_rules_of_grafanas_linter() {
         figure("O3, panels checked", &format!("{}: {panels}, queries {queries}", dashboard.title));
     }
     assert_ne!(boards[0].uid, boards[1].uid);
+    for text in [OVERVIEW, FLEET] {
+        assert!(!text.contains("green") && !text.contains(r#""showValue": "never""#), "many see green as red");
+        assert_eq!(text.matches("overview?").count(), text.matches("overview?${__url_time_range}&").count());
+    }
 }
 
 #[test]
 fn a_dashboard_with_a_mistake_is_refused() {
     let mistakes = [
         ("no unit", "\"unit\": \"dateTimeFromNow\"", "\"unit\": \"\""),
-        ("no namespace in a query", ", namespace=~\\\"$namespace\\\"", ""),
-        ("a fixed window", "[$__rate_interval]", "[5m]"),
-        ("no legend", "\"legendFormat\": \"{{pod}}\"", "\"legendFormat\": \"\""),
+        ("no namespace in a query", ", namespace=\\\"$namespace\\\"", ""),
+        ("a fixed window", "[$__rate_interval]", "[7m]"),
+        ("no legend", "\"legendFormat\": \"{{replica}}\"", "\"legendFormat\": \"\""),
         ("a pod by name", "pod=~\\\"$pod\\\"", "pod=~\\\"app-0\\\""),
         ("a data source by name", "\"uid\": \"${datasource}\"", "\"uid\": \"P1809F7CD0C75ACF3\""),
         ("no title", "\"title\": \"Holder\"", "\"title\": \"\""),
@@ -432,9 +445,13 @@ fn check_dashboard(dashboard: &Dashboard) {
 
 /// The rules of Grafana's linter for a query.
 fn check_query(place: &str, query: &str, variables: &BTreeSet<String>) {
+    // Grafana does not escape the value of a variable that can have only one.
+    let is = if place.contains("Overview") { "=" } else { "=~" };
     for selector in selectors(query) {
-        for matcher in ["cluster=~\"$cluster\"", "job=~\"$job\"", "namespace=~\"$namespace\""] {
-            assert!(selector.matchers.contains(matcher), "{place}: {} without {matcher}", selector.metric);
+        for matcher in
+            [format!("cluster{is}\"$cluster\""), "job=~\"$job\"".into(), format!("namespace{is}\"$namespace\"")]
+        {
+            assert!(selector.matchers.contains(&matcher), "{place}: {} without {matcher}", selector.metric);
         }
         for (label, value) in selector.pairs() {
             let is_variable = value.starts_with('$');
@@ -442,14 +459,14 @@ fn check_query(place: &str, query: &str, variables: &BTreeSet<String>) {
         }
     }
     for (at, _) in query.match_indices('[') {
-        let window = query[at + 1..at + query[at..].find(']').unwrap()].trim_end_matches(":15s");
-        let is_fixed = window == "1h";
-        assert!(["$__rate_interval", "$__range"].contains(&window) || is_fixed, "{place}: a window of {window}");
-        assert!(!is_fixed || place.contains("Locks, worst first"), "{place}: a window of {window}");
+        let window = query[at + 1..].split([':', ']']).next().unwrap();
+        // Fixed windows are for the present and for memory. The last one belongs to a regular expression.
+        let known = ["$__interval", "$__rate_interval", "$__range", "5m", "1h", "1d", "^/"];
+        assert!(known.contains(&window), "{place}: a window of {window}");
     }
     for word in query.split(|letter: char| !letter.is_alphanumeric() && !"_$".contains(letter)) {
         if let Some(name) = word.strip_prefix('$') {
-            let is_known = variables.contains(name) || name.starts_with("__");
+            let is_known = variables.contains(name) || name.starts_with("__") || name == "1";
             assert!(is_known, "{place}: ${name} is not a variable");
         }
     }
@@ -461,6 +478,8 @@ fn closed_value(label: &str, value: &str) -> bool {
     match label {
         "op" => Op::ALL.iter().any(|op| op.as_str() == value),
         "outcome" => value == "ok",
+        "holder" => value == "foreign",
+        "le" => value == "0.3",
         "event" => value == "elected",
         _ => false,
     }
@@ -515,7 +534,7 @@ fn grouping(query: &str) -> BTreeSet<String> {
 }
 
 /// The expressions of the rules file. Each is indented under `expr: |`, so that no YAML parser is needed.
-pub(crate) fn rule_expressions() -> Vec<(String, String)> {
+fn rule_expressions() -> Vec<(String, String)> {
     let mut found = Vec::new();
     let (mut name, mut lines) = (String::new(), RULES.lines().peekable());
     while let Some(line) = lines.next() {
@@ -540,7 +559,8 @@ pub(crate) fn rule_expressions() -> Vec<(String, String)> {
 fn every_metric_and_label_in_a_query_exists() {
     let labels: BTreeMap<&str, BTreeSet<&str>> =
         DEFINITIONS.iter().map(|of| (of.name, of.labels.iter().copied().collect())).collect();
-    let all: BTreeSet<&str> = labels.values().flatten().copied().chain(TARGET_LABELS).chain(["le", "holder"]).collect();
+    let all: BTreeSet<&str> =
+        labels.values().flatten().copied().chain(TARGET_LABELS).chain(["le", "replica"]).collect();
     let rules = rule_expressions();
     let records: BTreeSet<&str> =
         rules.iter().map(|(name, _)| name.as_str()).filter(|name| name.contains(':')).collect();
@@ -590,6 +610,7 @@ fn each_alert_has_a_page_and_each_page_an_alert() {
     for alert in alerts() {
         let page = std::fs::read_to_string(Path::new("docs/runbooks").join(format!("{alert}.md"))).unwrap();
         assert!(page.starts_with(&format!("# {alert}\n")), "{alert}: another title");
+        assert!(RULES.contains(&format!("runbook: docs/runbooks/{alert}.md ")), "{alert} does not name its page");
         let start = RULES.find(&format!("- alert: {alert}\n")).unwrap();
         let severity = RULES[start..].split("severity: ").nth(1).unwrap().lines().next().unwrap();
         assert!(page.contains(&format!("Severity: {severity}.")), "{alert}: its page has another severity");
@@ -603,5 +624,12 @@ fn each_alert_has_a_page_and_each_page_an_alert() {
     let annotations = ["summary: ", "description: ", "severity: "];
     for annotation in annotations {
         assert_eq!(RULES.matches(annotation).count(), alerts().len(), "{annotation}");
+    }
+}
+
+#[test]
+fn no_annotation_has_the_unfiltered_name_of_a_lock_or_node() {
+    for label in ["$labels.lock", "$labels.node"] {
+        assert_eq!(RULES.matches(label).count(), RULES.matches(&format!("{label} | reReplaceAll `[^")).count());
     }
 }

@@ -6,13 +6,16 @@ use std::fmt::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::support::{Output, Rng, TempDir, figure, run};
+use crate::support::{Output, Rng, TempDir, figure, run, scale};
 
 const SOON: Duration = Duration::from_secs(300);
-const PHASES: u64 = 40;
 /// The validity that is left right after an extend, and the time between two extends, with the default ttl.
 const VALID_FOR: f64 = 7.2;
 const EXTEND_EVERY: f64 = 2.0;
+
+fn phases() -> u64 {
+    scale().pick(12, 120)
+}
 
 /// One leadership of the replica in a slot, in seconds since the beginning.
 struct Leadership {
@@ -132,7 +135,7 @@ fn two_leaders_are_reported_within_a_minute_at_every_phase() {
         // The evaluations have a phase as well.
         let begin = 180 + rng.between(0, 15);
         let mut worlds = Vec::new();
-        for phase in 0..PHASES {
+        for phase in 0..phases() {
             for (first, second) in [(0, 1), (1, 0), (0, 2), (2, 0), (1, 2), (2, 1)] {
                 let pods = (0..3).map(|slot| World::pod(slot, format!("app-{slot}"), 0.0, &mut rng)).collect();
                 let leaderships = vec![
@@ -193,7 +196,7 @@ fn busy_hour(index: u64, interval: u64, length: u64, rng: &mut Rng) -> World {
 fn no_alert_fires_in_an_hour_of_hand_overs_crashes_and_drains() {
     let mut rng = Rng::seeded("busy_hour");
     let length = 3600;
-    let worlds: Vec<World> = (0..2 * PHASES)
+    let worlds: Vec<World> = (0..2 * phases())
         .map(|index| busy_hour(index / 2, if index.is_multiple_of(2) { 15 } else { 30 }, length, &mut rng))
         .collect();
     let ever = "count by (alertname) (count_over_time(ALERTS{alertstate=\"firing\"}[1h]))";

@@ -18,7 +18,6 @@ const STEP: u64 = 5;
 const SCRAPE: u64 = 15;
 const MINUTE: u64 = 60;
 const SOON: Duration = Duration::from_secs(240);
-const NODES: [&str; 3] = ["redis-0:6379", "redis-1:6379", "redis-2:6379"];
 const VALID_FOR: u64 = 7;
 const TESTS: &str = "charts/redleader-monitoring/tests";
 
@@ -82,9 +81,9 @@ struct Scenario {
 }
 
 impl Scenario {
-    /// `pods` of one lock in `namespace` on three healthy nodes.
-    fn of(minutes: u64, namespace: &str, pods: &[Pod]) -> Self {
-        let mut scenario = Self { steps: minutes * MINUTE / STEP, series: BTreeMap::new() };
+    /// `pods` of one lock in `namespace`.
+    fn of(namespace: &str, pods: &[Pod]) -> Self {
+        let mut scenario = Self { steps: 17 * MINUTE / STEP, series: BTreeMap::new() };
         // The first pod is scraped last, so that its last sample is old when its successor is scraped.
         let phases = [2 * STEP, 0, STEP].into_iter().cycle();
         for (pod, phase) in pods.iter().zip(phases) {
@@ -127,21 +126,6 @@ impl Scenario {
         }
         let elected = |at: u64| pod.leaderships.iter().filter(|(from, _)| *from > 0 && *from <= at).count() as f64;
         add("redleader_transitions_total", &format!("{lock},event=\"elected\""), &|at| Some(elected(at)));
-        add("redleader_quorum_required", &lock, &|_| Some(2.0));
-        add("redleader_list_mismatch", &lock, &|_| Some(0.0));
-        add("redleader_extend_margin_ratio_count", &lock, &|at| Some((at / 2) as f64));
-        add("redleader_extend_margin_ratio_bucket", &format!("{lock},le=\"0.3\""), &|_| Some(0.0));
-        for node in NODES {
-            let node = format!("{target},node=\"{node}\"");
-            add("redleader_node_up", &node, &|_| Some(1.0));
-            add("redleader_node_quarantined", &node, &|_| Some(0.0));
-            add("redleader_node_eviction_policy_bad", &node, &|_| Some(0.0));
-            add("redleader_node_clock_rate_ratio", &node, &|_| Some(1.000_02));
-        }
-        let label = format!("{target},target=\"label\"");
-        add("redleader_publish_pending", &label, &|_| Some(0.0));
-        add("redleader_publish_errors_total", &format!("{label},code=\"403\""), &|_| Some(0.0));
-        add("kube_pod_status_ready", &format!("{target},condition=\"true\""), &|_| Some(1.0));
     }
 
     /// Replaces each sample of the series whose names contain all `words` by the result of `found`.
@@ -157,11 +141,6 @@ impl Scenario {
         }
         assert!(touched > 0, "{words:?} matches no series");
         self
-    }
-
-    /// Sets the values from `from` to `to` in the series whose names contain all `words`.
-    fn between(self, from: u64, to: u64, words: &[&str], value: impl Fn(u64) -> f64) -> Self {
-        self.but(words, |at, was| if (from..to).contains(&at) { Sample::Is(value(at)) } else { was })
     }
 
     /// Runs promtool, which answers "SUCCESS" if exactly these alerts fire at some time.
@@ -200,15 +179,15 @@ fn values(samples: &[Sample]) -> String {
 const FOREVER: u64 = u64::MAX;
 
 /// One leader all the time, and two standbys.
-fn healthy(minutes: u64) -> Scenario {
-    Scenario::of(minutes, "prod", &[pod("a", &[(0, FOREVER)]), pod("b", &[]), pod("c", &[])])
+fn healthy() -> Scenario {
+    Scenario::of("prod", &[pod("a", &[(0, FOREVER)]), pod("b", &[]), pod("c", &[])])
 }
 
 /// A leader that is killed. Its key expires, and then a standby wins.
 fn killed(unmarked: bool) -> Scenario {
     let dead = pod("a", &[(0, 605)]).alive(0, 605);
     let dead = if unmarked { dead.unmarked() } else { dead };
-    Scenario::of(30, "prod", &[dead, pod("b", &[(614, FOREVER)]), pod("c", &[])])
+    Scenario::of("prod", &[dead, pod("b", &[(614, FOREVER)]), pod("c", &[])])
 }
 
 /// The events of a healthy cluster, and the alerts that fire nevertheless.
@@ -231,107 +210,30 @@ fn healthy_scenarios() -> Vec<(&'static str, Scenario, &'static [&'static str])>
         pod("b", &[]),
     ];
     vec![
-        ("no event", healthy(30), &[]),
+        ("no event", healthy(), &[]),
         ("a killed leader", killed(false), &[]),
         ("a killed leader whose series end without a mark", killed(true), &[]),
-        ("failed scrapes of the leader", gap(600, 780, &["pod=\"a\""], Sample::Stale, healthy(30)), &[]),
-        ("failed scrapes of all", gap(600, 690, &["redleader"], Sample::Stale, healthy(30)), &[]),
+        ("failed scrapes of the leader", gap(600, 780, &["pod=\"a\""], Sample::Stale, healthy()), &[]),
+        ("failed scrapes of all", gap(600, 690, &["redleader"], Sample::Stale, healthy()), &[]),
         (
             "a hand-over of 1 s",
-            Scenario::of(30, "prod", &[pod("a", &[(0, 612)]), pod("b", &[(613, FOREVER)]), pod("c", &[])]),
+            Scenario::of("prod", &[pod("a", &[(0, 612)]), pod("b", &[(613, FOREVER)]), pod("c", &[])]),
             &[],
         ),
-        ("a rollout", Scenario::of(30, "prod", &rollout), &[]),
-        ("a restart under another name", Scenario::of(30, "prod", &renamed), &[]),
+        ("a rollout", Scenario::of("prod", &rollout), &[]),
+        ("a restart under another name", Scenario::of("prod", &renamed), &[]),
         (
             "two releases in two namespaces",
-            healthy(30).and(Scenario::of(30, "test", &[pod("a", &[(0, FOREVER)]), pod("b", &[])])),
+            healthy().and(Scenario::of("test", &[pod("a", &[(0, FOREVER)]), pod("b", &[])])),
             &[],
         ),
-        ("a restart of Prometheus", gap(600, 720, &["{"], Sample::Missing, healthy(30)), &[]),
+        ("a restart of Prometheus", gap(600, 720, &["{"], Sample::Missing, healthy()), &[]),
         (
             "all targets gone",
-            healthy(30).but(&["redleader"], |at, was| if at < 600 { was } else { Sample::Stale }),
-            &["RedleaderNoLeader"],
+            healthy().but(&["redleader"], |at, was| if at < 600 { was } else { Sample::Stale }),
+            &["RedleaderReplicasGone"],
         ),
     ]
-}
-
-/// The fault of each alert, with the other alerts that fire on it.
-fn faults() -> Vec<(&'static str, Scenario, &'static [&'static str])> {
-    let (from, to) = (10 * MINUTE, 25 * MINUTE);
-    let one_node = ["node=\"redis-1:6379\""];
-    let with = |name: &'static str| [name, one_node[0]];
-    vec![
-        ("RedleaderNoLeader", Scenario::of(30, "prod", &[pod("a", &[(0, from)]), pod("b", &[]), pod("c", &[])]), &[]),
-        (
-            "RedleaderTwoLeaders",
-            Scenario::of(30, "prod", &[pod("a", &[(0, 635)]), pod("b", &[(605, FOREVER)]), pod("c", &[])]),
-            &[],
-        ),
-        (
-            "RedleaderFlapping",
-            {
-                let leaderships: Vec<(u64, u64)> =
-                    (0..10).map(|n| (n * 90, n * 90 + 45)).chain([(900, FOREVER)]).collect();
-                let others: Vec<(u64, u64)> = (0..10).map(|n| (n * 90 + 45, n * 90 + 90)).collect();
-                Scenario::of(30, "prod", &[pod("a", &leaderships), pod("b", &others)])
-            },
-            &[],
-        ),
-        ("RedleaderExtendMarginLow", healthy(30).between(0, FOREVER, &["ratio_bucket"], |at| (at / 6) as f64), &[]),
-        (
-            "RedleaderNodeDown",
-            healthy(30).between(from, to, &["redleader_node_up", one_node[0], "pod=\"b\""], |_| 0.0),
-            &[],
-        ),
-        (
-            "RedleaderQuorumAtRisk",
-            healthy(30).between(from, to, &with("redleader_node_quarantined"), |_| 1.0),
-            &["RedleaderNodeQuarantined"],
-        ),
-        (
-            "RedleaderNodeQuarantined",
-            healthy(40)
-                .between(0, FOREVER, &with("redleader_node_quarantined"), |at| f64::from(u8::from(at % 45 < 15))),
-            &[],
-        ),
-        (
-            "RedleaderEvictionPolicyBad",
-            healthy(30).between(from, to, &with("redleader_node_eviction_policy_bad"), |_| 1.0),
-            &[],
-        ),
-        ("RedleaderPublishFailing", healthy(30).between(from, to, &["publish_pending", "pod=\"a\""], |_| 1.0), &[]),
-        (
-            "RedleaderPublishFailing",
-            healthy(30).between(0, FOREVER, &["publish_errors", "pod=\"a\""], |at| (at / 30) as f64),
-            &[],
-        ),
-        (
-            "RedleaderLeaderNotReady",
-            healthy(30).between(from, to, &["kube_pod_status_ready", "pod=\"a\""], |_| 0.0),
-            &[],
-        ),
-        (
-            "RedleaderClockRateSuspicious",
-            healthy(30).between(from, to, &with("redleader_node_clock_rate_ratio"), |_| 0.97),
-            &[],
-        ),
-        (
-            "RedleaderListMismatch",
-            healthy(30).between(from, to, &["redleader_list_mismatch", "pod=\"b\""], |_| 1.0),
-            &[],
-        ),
-        ("RedleaderNotScraped", nothing_scraped(), &[]),
-    ]
-}
-
-/// No replica at all.
-fn nothing_scraped() -> Scenario {
-    let steps = 70 * MINUTE / STEP;
-    let up =
-        (0..=steps).map(|step| if (step * STEP).is_multiple_of(SCRAPE) { Sample::Is(1.0) } else { Sample::Missing });
-    Scenario { steps, series: BTreeMap::from([("up{job=\"other\"}".to_owned(), up.collect())]) }
 }
 
 fn is_right(output: &Output) -> bool {
@@ -343,28 +245,13 @@ pub(crate) fn alerts() -> BTreeSet<String> {
     RULES.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).map(str::to_owned).collect()
 }
 
-/// The rules with another expression for one alert.
-fn with_expression(alert: &str, expression: &str) -> String {
-    let start = RULES.find(&format!("- alert: {alert}\n")).unwrap();
-    let body = start + RULES[start..].find("expr: |\n").unwrap();
-    let end =
-        body + ["        for: ", "        labels:"].iter().filter_map(|key| RULES[body..].find(key)).min().unwrap();
-    format!("{}expr: {expression}\n{}", &RULES[..body], &RULES[end..])
-}
-
-#[test]
-#[ignore = "needs Prometheus: make test"]
-fn promtool_accepts_the_rules() {
-    let directory = TempDir::new();
-    let mut command = Command::new("promtool");
-    command.args(["check", "rules", "--lint-fatal"]).arg(directory.write("rules.yaml", RULES));
-    let checked = run("promtool", command, SOON);
-    assert_eq!((checked.code, checked.stderr.as_str()), (0, ""), "{checked:?}");
-}
-
 #[test]
 #[ignore = "needs Prometheus: make test"]
 fn the_tests_beside_the_rules_pass_and_each_alert_has_two() {
+    let mut command = Command::new("promtool");
+    command.args(["check", "rules", "--lint-fatal", "charts/redleader-monitoring/files/rules.yaml"]);
+    let checked = run("promtool", command, SOON);
+    assert_eq!((checked.code, checked.stderr.as_str()), (0, ""), "{checked:?}");
     let files: Vec<_> = std::fs::read_dir(TESTS).unwrap().map(|entry| entry.unwrap().path()).collect();
     let mut command = Command::new("promtool");
     command.args(["test", "rules"]).args(&files);
@@ -392,17 +279,14 @@ fn c105_no_alert_of_prometheus_fires_in_a_healthy_cluster() {
 #[test]
 #[ignore = "needs Prometheus: make test"]
 fn c105_each_alert_of_prometheus_fires_on_its_fault() {
-    let mut tested = BTreeSet::new();
-    for (alert, scenario, also) in faults() {
-        let mut fires = also.to_vec();
-        fires.push(alert);
-        let output = scenario.judge(RULES, &fires);
+    // The tests beside the rules have the faults of the other alerts.
+    for (alert, pods) in [
+        ("RedleaderNoLeader", [pod("a", &[(0, 600)]), pod("b", &[])]),
+        ("RedleaderTwoLeaders", [pod("a", &[(0, 635)]), pod("b", &[(605, FOREVER)])]),
+    ] {
+        let output = Scenario::of("prod", &pods).judge(RULES, &[alert]);
         assert!(is_right(&output), "{alert}: {output:?}");
-        let dead = with_expression(alert, "vector(0) > 1");
-        assert!(!is_right(&scenario.judge(&dead, &fires)), "{alert}: a broken alert is not noticed");
-        tested.insert(alert.to_owned());
     }
-    assert_eq!(tested, alerts(), "each alert has a fault");
 }
 
 /// Each broken rule, and the scenario that has to notice it.
@@ -419,20 +303,19 @@ fn c105_the_stories_for_prometheus_notice_what_is_left_out_of_a_rule() {
             "a leader that is gone for good, unmarked",
         ),
         (RULES.replace("holder!=", "holder="), "failed scrapes of the leader"),
-        (RULES.replace("time() - 120", "time() - 10"), "failed scrapes of all"),
+        (RULES.replace("timestamp > 120", "timestamp > 10"), "failed scrapes of all"),
         (RULES.replace("> time() - 86400", "> time()"), "all targets gone"),
         (RULES.replace("[1m])) + 2\n", "[1m])) - 60\n"), "a hand-over of 1 s"),
         (RULES.replace("increase15m > 5", "increase15m > 2"), "a rollout"),
         (RULES.replace("(cluster, namespace, lock", "(lock"), "two releases in two namespaces"),
     ];
-    let gone =
-        Scenario::of(14, "prod", &[pod("a", &[(0, 605)]).alive(0, 605).unmarked(), pod("b", &[]), pod("c", &[])]);
+    let gone = Scenario::of("prod", &[pod("a", &[(0, 785)]).alive(0, 785).unmarked(), pod("b", &[]), pod("c", &[])]);
+    assert!(is_right(&gone.judge(RULES, &["RedleaderNoLeader"])));
     let mut scenarios = healthy_scenarios();
     scenarios.push(("a leader that is gone for good, unmarked", gone, &["RedleaderNoLeader"]));
     for (rules, name) in broken {
         assert_ne!(rules, RULES, "{name}: nothing was changed");
         let (_, scenario, fires) = scenarios.iter().find(|(what, _, _)| *what == name).unwrap();
-        assert!(is_right(&scenario.judge(RULES, fires)), "{name}: {:?}", scenario.judge(RULES, fires));
         let output = scenario.judge(&rules, fires);
         assert!(!is_right(&output), "{name} does not notice: {output:?}");
     }

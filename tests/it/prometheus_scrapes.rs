@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use crate::dashboards::RULES;
 use crate::support::{
     Judge, Prometheus, Replica, ReplicaOptions, Servers, TempDir, boot_ms, eventually, figure, let_time_pass,
 };
@@ -132,30 +131,6 @@ fn queries_agree_with_the_logs_after_a_hand_over_and_a_crash() {
 
     check_latencies(&prometheus, &servers, &[first.metrics(), of_second, third.metrics()]);
     Judge::check_replicas(&replicas).assert_clean("H2, three replicas that Prometheus scrapes");
-}
-
-#[test]
-#[ignore = "needs Prometheus: make test"]
-fn two_real_leaders_are_reported_and_one_that_is_scraped_twice_is_not() {
-    // Without a common node, both replicas of `split` lead.
-    let (these, those) = (Servers::start(1), Servers::start(1));
-    let start = |lock: &str, identity: &str, servers: &Servers| {
-        ReplicaOptions::new(lock, identity, &servers.urls()).args(["--ttl", "4s"]).start()
-    };
-    let replicas = [start("split", "a", &these), start("split", "b", &those), start("whole", "c", &these)];
-    let targets = replicas.each_ref().map(|replica| format!("'{}'", replica.address())).join(", ");
-    let job = |name: &str| format!("- job_name: {name}\n  static_configs:\n  - targets: [{targets}]\n");
-    let configuration = format!("{}{}rule_files: [rules.yaml]\n", job("pods"), job("services"));
-    let rules = RULES.replace("interval: 15s", "interval: 1s");
-    let prometheus = Prometheus::start(SCRAPE, &configuration, &[("rules.yaml", &rules)]);
-    let firing = "ALERTS{alertname='RedleaderTwoLeaders', alertstate='firing'}";
-    let alerts = eventually("the alert fires", Duration::from_secs(60), || {
-        let alerts = prometheus.query(firing);
-        (!alerts.is_empty()).then_some(alerts)
-    });
-    assert!(alerts.len() == 1 && alerts[0].0["lock"] == "split", "{alerts:?}");
-    let leaders = |lock: &str| prometheus.value(&format!("namespace_lock:redleader_leaders:count{{lock='{lock}'}}"));
-    assert_eq!((leaders("split"), leaders("whole")), (Some(2.0), Some(1.0)));
 }
 
 /// The latency of each node as Prometheus computes it is the one in the metrics of the replicas.

@@ -1,301 +1,249 @@
-//! A real Prometheus scrapes two releases during elections, hand-overs, a crash, a lost node, quarantines and a
-//! partition. Then every query of the dashboards, recording rules and alerts has to return data.
+//! Real replicas bring locks with awkward names into four states: no leader, one, two, and all replicas gone.
 //!
-//! With `REDLEADER_PICTURES=DIR` the data of the panels is written to DIR, for the pictures of docs/observability.md.
+//! One Prometheus scrapes them and evaluates every rule. Another has a [`week`] that is back-filled from their metrics,
+//! and answers every query of the dashboards. What the panels show has to be the table in docs/observability.md.
+//!
+//! With `REDLEADER_PICTURES=DIR` the answers are written to DIR, for the pictures of that page.
+
+mod grafana;
+mod week;
 
 use std::collections::BTreeSet;
-use std::iter;
 use std::time::Duration;
 
-use redleader::clock;
-use redleader::wall;
-use serde_json::{Value as Json, json};
+use redleader::{clock, wall};
+use serde_json::Value as Json;
 
-use crate::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS, dashboards, queries, rule_expressions};
-use crate::support::{
-    Data, Flavour, Judge, Mode, Prometheus, Proxy, Replica, ReplicaOptions, Series, Server, ServerOptions, Servers,
-    ShiftedClock, eventually, figure, let_time_pass, setting,
-};
+use crate::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS};
+use crate::support::{Mode, Prometheus, Proxy, Replica, ReplicaOptions, Servers, eventually, setting, sum};
+use grafana::{DAY, HOUR, Range, View, WEEK, list, points, reading};
+use week::{END, OLD_OUTAGE, Scene};
 
-const SOON: Duration = Duration::from_secs(30);
-const SCRAPE: Duration = Duration::from_millis(500);
+const SOON: Duration = Duration::from_secs(90);
+/// As a regular expression, it matches the next name too.
+const NOBODY: &str = "backup.daily";
+const ONE: &str = "backup-daily";
+const TWO: &str = "build(c++)";
+const GONE: &str = r#"bob's "jobs\new" `id`"#;
 
-/// Alerts whose queries must return nothing, each with the reason.
-const WITHOUT_DATA: [(&str, &str); 8] = [
-    ("RedleaderTwoLeaders", "there must never be two leaders"),
-    ("RedleaderExtendMarginLow", "a tenth of all extends would have to be late for minutes"),
-    ("RedleaderPublishFailing", "nothing is published to Kubernetes"),
-    ("RedleaderLeaderNotReady", "kube-state-metrics is not scraped"),
-    ("namespace_pod:redleader_ready:max", "kube-state-metrics is not scraped"),
-    ("RedleaderNotScraped", "replicas are scraped"),
-    ("RedleaderNodeQuarantined", "replicas would have to be 15 minutes old"),
-    ("RedleaderListMismatch", "all replicas have the same list"),
-];
-
-/// Other locks, so that Fleet has something to show.
-const OTHER_LOCKS: [&str; 6] = ["billing", "cleanup", "invoices", "mailer", "reports", "scheduler"];
-
-/// Three replicas of one release behind proxies, and one replica of each of some others with nodes of their own.
 struct World {
-    servers: Vec<Server>,
-    proxies: Vec<Proxy>,
+    _servers: Servers,
+    /// Two of the three nodes of [`ONE`], and two of [`NOBODY`].
+    proxies: [Proxy; 4],
     replicas: Vec<Replica>,
-    _other_servers: Servers,
-    others: Vec<Replica>,
-    _clock: ShiftedClock,
 }
 
 impl World {
     fn start() -> Self {
-        // Two per cent fast: within the clock margin, and enough for the alert.
-        let clock = ShiftedClock::new(0, 20_000);
-        let plain = || Server::start(Flavour::Redis70, ServerOptions::new());
-        let fast = Server::start(Flavour::Redis70, ServerOptions::new().clock(&clock));
-        let servers = vec![fast, plain(), plain()];
-        let proxies: Vec<Proxy> = servers.iter().map(|server| Proxy::start(&server.address())).collect();
-        let urls: Vec<String> = proxies.iter().map(Proxy::url).collect();
-        let args = ["--ttl", "3s", "--renew-every", "500ms", "--node-timeout", "300ms", "--quarantine", "6s"];
-        let start =
-            |lock: &str, identity: &str, urls: &[String]| ReplicaOptions::new(lock, identity, urls).args(args).start();
-        let replicas = ["app-0", "app-1", "app-2"].iter().map(|identity| start("job", identity, &urls)).collect();
-        let other_servers = Servers::start(3);
-        let others = iter::once(start("job", "app-0", &other_servers.urls()))
-            .chain(OTHER_LOCKS.iter().map(|lock| start(lock, &format!("{lock}-0"), &other_servers.urls())))
-            .collect();
-        Self { servers, proxies, replicas, _other_servers: other_servers, others, _clock: clock }
-    }
-
-    fn scraped(&self) -> Prometheus {
-        let target = |namespace: &str, replica: &Replica| {
-            let (address, pod) = (replica.address(), replica.identity());
-            format!("  - targets: ['{address}']\n    labels: {{namespace: {namespace}, pod: {pod}}}\n")
+        let servers = Servers::start(3);
+        let proxies = [1, 2, 1, 2].map(|node| Proxy::start(&servers[node].address()));
+        let all = servers.urls();
+        let behind = |first: usize| [all[0].clone(), proxies[first].url(), proxies[first + 1].url()];
+        let options = |lock, pod, urls: &[String]| {
+            ReplicaOptions::new(lock, pod, urls).args(["--ttl", "6s", "--renew-every", "1s", "--node-timeout", "1s"])
         };
-        let targets: String = self.replicas.iter().map(|replica| target("prod", replica)).collect();
-        let others: String = self.others.iter().map(|replica| target("test", replica)).collect();
-        let configuration = format!(
-            "- job_name: app\n  honor_labels: false\n  static_configs:\n{targets}{others}rule_files: [rules.yaml]\n"
-        );
-        Prometheus::start(SCRAPE, &configuration, &[("rules.yaml", &RULES.replace("interval: 15s", "interval: 1s"))])
+        let replicas = vec![
+            options(ONE, "app-0", &behind(0)).start(),
+            options(ONE, "app-1", &behind(0)).args(["--priority", "low"]).start(),
+            options(GONE, "jobs-0", &all).start(),
+            options(NOBODY, "backup-0", &behind(2)).start(),
+            // Without a common node, both lead.
+            options(TWO, "ci-0", &all[..1]).start(),
+            options(TWO, "ci-1", &all[1..2]).start(),
+        ];
+        Self { _servers: servers, proxies, replicas }
     }
 
-    fn leader(&self) -> &Replica {
-        eventually("one leads", SOON, || self.replicas.iter().find(|replica| replica.is_running() && replica.leads()))
+    /// Two jobs scrape each replica. The rules are the real ones, but do not wait for minutes.
+    fn scraped(&self) -> Prometheus {
+        let target = |replica: &Replica| {
+            format!("  - {{targets: ['{}'], labels: {{pod: {}}}}}\n", replica.address(), replica.identity())
+        };
+        let targets: String = self.replicas.iter().map(target).collect();
+        let jobs = ["pods", "services"].map(|job| format!("- job_name: {job}\n  static_configs:\n{targets}")).concat();
+        let rules = RULES.replace("interval: 15s", "interval: 1s").replace("  for: ", "  # ").replace("> 120", "> 5");
+        let configuration = format!("{jobs}rule_files: [rules.yaml]\n");
+        Prometheus::start(Duration::from_secs(2), &configuration, &[("rules.yaml", &rules)])
+    }
+
+    /// The metrics of each running replica, once `leaders` lead and have extended, and `cut` reach one node only.
+    fn scene(&self, leaders: &[&str], cut: &[&str]) -> Scene {
+        let take = |replica: &Replica| {
+            let pod = replica.identity();
+            let nodes = if cut.contains(&pod) || pod.starts_with("ci") { 1.0 } else { 3.0 };
+            let mut metrics = eventually(&format!("{pod} is in the scene of {leaders:?}"), SOON, || {
+                let metrics = replica.metrics();
+                let of = |name| sum(&metrics, name, &[]);
+                let has_role = if leaders.contains(&pod) {
+                    of("is_leader") == 1.0 && of("extend_margin_ratio_count") > 1.0
+                } else {
+                    let elections = sum(&metrics, "transitions_total", &[("event", "elected")]);
+                    of("stepdowns_total") == elections && (of("holder_info") == 0.0) == cut.contains(&pod)
+                };
+                (has_role && of("node_up") == nodes && of("node_quarantined") == 0.0).then_some(metrics)
+            });
+            // A clock's rate takes 30 seconds to measure, so it is made up.
+            let nodes = metrics.keys().filter_map(|series| series.strip_prefix("redleader_node_up"));
+            let rates: Vec<_> = nodes.map(|node| (format!("redleader_node_clock_rate_ratio{node}"), 1.0)).collect();
+            metrics.extend(rates);
+            metrics.retain(|series, value| is_needed(series, *value));
+            let now = clock::now();
+            (pod.to_owned(), (metrics, wall::seconds_of(now, now)))
+        };
+        self.replicas.iter().filter(|replica| replica.is_running()).map(take).collect()
     }
 }
 
-fn now() -> f64 {
-    let now = clock::now();
-    wall::seconds_of(now, now)
+/// Leaves out what no panel asks for, and most errors that never happen: back-filling them would take most of the time.
+fn is_needed(series: &str, value: f64) -> bool {
+    let name = series.split('{').next().unwrap();
+    let is_idle = name == "redleader_node_errors_total" && value == 0.0 && !series.contains("connect");
+    !is_idle && (OVERVIEW.contains(name) || FLEET.contains(name))
 }
 
-/// Causes all faults, and returns when all replicas had been scraped.
-fn cause_faults(world: &mut World, prometheus: &Prometheus) -> f64 {
-    let seen = |what: &str, query: &str| {
-        eventually(what, SOON, || (!prometheus.query(query).is_empty()).then_some(()));
-    };
-    let count = (world.replicas.len() + world.others.len()) as f64;
-    eventually("all are scraped", SOON, || (prometheus.value("sum(up)") == Some(count)).then_some(()));
-    let from = now();
-    world.leader();
-    for _ in 0..5 {
-        let leader = world.leader();
-        seen(
-            "the leader is scraped",
-            &format!("redleader_is_leader{{namespace='prod', pod='{}'}} == 1", leader.identity()),
-        );
-        assert_eq!(leader.command(&["resign", "--for", "400ms"]).code, 0);
-        eventually("another leads", SOON, || {
-            (!leader.leads() && world.replicas.iter().any(Replica::leads)).then_some(())
-        });
-    }
-
-    // Replicas check the eviction policy when they connect.
-    world.servers[1].cli(&["CONFIG", "SET", "maxmemory", "100mb"]);
-    world.servers[1].cli(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"]);
-    world.proxies[1].reset();
-    seen("a node may evict", "redleader_node_eviction_policy_bad == 1");
-
-    world.servers[2].kill();
-    seen("a node is down", "sum(redleader_node_up{namespace='prod'} == bool 0) == 3");
-    world.servers[2].start_again(Data::Lost);
-    seen("a node is in quarantine", "max(redleader_node_quarantined{namespace='prod'} * redleader_node_up) == 1");
-    seen(
-        "it has its vote back",
-        "max(redleader_node_quarantined{namespace='prod'}) == 0 and min(redleader_node_up) == 1",
-    );
-
-    // Without a majority of the nodes no replica can lead.
-    for proxy in &world.proxies[1..] {
-        proxy.set(Mode::Refuse);
-    }
-    seen(
-        "nobody leads",
-        "sum(redleader_is_leader{namespace='prod'}) == 0 unless on () redleader_holder_info{namespace='prod'}",
-    );
-    // Long enough for a graph.
-    let alert = "ALERTS{alertname='RedleaderNoLeader', namespace='prod'}";
-    seen("the alert for it waits", &format!("count_over_time({alert}[1m]) >= 3"));
-    for proxy in &world.proxies[1..] {
-        proxy.set(Mode::Pass);
-    }
-    let leader = world.leader();
-    let scraped = format!("redleader_is_leader{{namespace='prod', pod='{}'}} == 1", leader.identity());
-    seen("the leader is scraped", &scraped);
-    leader.kill9();
-    seen("the crash is over", "sum(redleader_is_leader{namespace='prod'} and on (pod) up == 1) == 1");
-    seen("a clock's rate is known", "redleader_node_clock_rate_ratio{namespace='prod'} > 1.01");
-    let_time_pass("Prometheus scrapes the end, and evaluates the rules", SCRAPE * 4);
-    from
-}
-
-/// The query with Grafana's variables filled in, for the lock `job` of one namespace.
-fn filled(query: &str, namespace: &str) -> String {
-    filled_for(query, namespace, "job")
-}
-
-fn filled_for(query: &str, namespace: &str, lock: &str) -> String {
-    let variables = [
-        ("$cluster", ""),
-        (":15s]", ":1s]"),
-        ("$__rate_interval", "5s"),
-        ("$__range", "60s"),
-        ("$job", "app"),
-        ("$namespace", namespace),
-        ("$lock", lock),
-        ("$pod", ".*"),
-        ("$node_timeout", "0.3"),
-    ];
-    variables.iter().fold(query.to_owned(), |query, (name, value)| query.replace(name, value))
-}
-
-fn has_data(series: &[Series]) -> bool {
-    series.iter().any(|series| series.points.iter().any(|(_, value)| value.is_finite()))
-}
-
-/// All values of a panel's series.
-fn values_of(series: &[Series]) -> BTreeSet<i64> {
-    #[expect(clippy::cast_possible_truncation, reason = "states are small whole numbers")]
-    series.iter().flat_map(|series| series.points.iter().map(|(_, value)| *value as i64)).collect()
-}
-
-/// Each dashboard as Grafana has it, with the answers to the queries of each panel.
-fn panel_data(prometheus: &Prometheus, from: f64, to: f64) -> Json {
-    let boards = [(OVERVIEW, "prod", "job"), (FLEET, ".*", ".*")].map(|(text, namespace, lock)| {
-        let mut board: Json = serde_json::from_str(text).unwrap();
-        for panel in board["panels"].as_array_mut().unwrap() {
-            for target in panel["targets"].as_array_mut().into_iter().flatten() {
-                let query = filled_for(target["expr"].as_str().unwrap(), namespace, lock);
-                let series = prometheus.query_range(&query, from, to, 0.5);
-                target["series"] =
-                    series.iter().map(|series| json!({"labels": series.labels, "points": series.points})).collect();
-            }
+/// Causes the faults, checks the alerts, and returns the scenes before, during and after an outage of [`ONE`].
+fn play() -> [Scene; 3] {
+    let world = World::start();
+    let prometheus = world.scraped();
+    eventually("app-0 leads", SOON, || {
+        if world.replicas[1].leads() {
+            world.replicas[1].command(&["resign", "--for", "5s"]);
         }
-        board
+        world.replicas[0].leads().then_some(())
     });
-    json!({"from": from, "to": to, "boards": boards})
+    let before = world.scene(&["app-0", "jobs-0", "backup-0", "ci-0", "ci-1"], &[]);
+    eventually("the rules know all locks", SOON, || {
+        (prometheus.query("namespace_lock:redleader_led:timestamp").len() == 4).then_some(())
+    });
+    world.replicas[2].kill9();
+    world.proxies.iter().for_each(|proxy| proxy.set(Mode::Refuse));
+    let during = world.scene(&["ci-0", "ci-1"], &["app-0", "app-1", "backup-0"]);
+    world.replicas[0].kill9();
+    world.proxies[..2].iter().for_each(|proxy| proxy.set(Mode::Pass));
+    let after = world.scene(&["app-1", "ci-0", "ci-1"], &["backup-0"]);
+    check_alerts(&prometheus);
+    [before, during, after]
+}
+
+fn check_alerts(prometheus: &Prometheus) {
+    let expected = BTreeSet::from([
+        "critical: 2 replicas led build(c++) at once",
+        "critical: No replica leads backup.daily",
+        "warning: All replicas of bob?s??jobs?new???id? are gone",
+        "warning: backup.daily has no quorum of Redis nodes",
+    ]);
+    let mut last = BTreeSet::new();
+    eventually("the alerts of the locks are those of their states", SOON, || {
+        let alerts = prometheus.api("/api/v1/alerts");
+        let of_locks = list(&alerts["alerts"]).filter(|alert| alert["labels"]["lock"].is_string());
+        // A busy machine does extend late.
+        let found: BTreeSet<String> = of_locks
+            .filter(|alert| alert["labels"]["alertname"] != "RedleaderExtendMarginLow")
+            .map(|alert| [&alert["labels"]["severity"], &alert["annotations"]["summary"]])
+            .map(|texts| texts.map(|text| text.as_str().unwrap()).join(": "))
+            .collect();
+        if found != last {
+            println!("alerts: {found:?}");
+            last = found;
+        }
+        last.iter().eq(&expected).then_some(())
+    });
+    for rule in prometheus.api("/api/v1/rules")["groups"][0]["rules"].as_array().unwrap() {
+        assert!(rule["health"] == "ok" && !rule.to_string().contains("error expanding"), "{rule}");
+        let name = rule["name"].as_str().unwrap();
+        // Readiness comes from kube-state-metrics.
+        if rule["type"] == "recording" && !name.contains("ready") {
+            assert!(!prometheus.query(&format!("count_over_time({name}[5m])")).is_empty(), "{name} records nothing");
+        }
+    }
+    for label in TARGET_LABELS {
+        assert!(prometheus.query(&format!("{{exported_{label}!=\"\"}}")).is_empty(), "{label} is a label of redleader");
+    }
+}
+
+/// The rows of the table in the docs, from one dashboard in each of the states.
+fn table(states: &[Json]) -> String {
+    let shows_state = |panel: &Json| {
+        let counts_events = panel["type"] == "piechart" || panel["maxDataPoints"].is_number();
+        panel["type"] != "row" && !counts_events
+    };
+    let row = |(index, panel): (usize, &Json)| {
+        let cells: Vec<String> = states.iter().map(|board| reading(&board["panels"][index], END)).collect();
+        format!("| {} | {} |\n", panel["title"].as_str().unwrap(), cells.join(" | "))
+    };
+    list(&states[0]["panels"]).enumerate().filter(|(_, panel)| shows_state(panel)).map(row).collect()
+}
+
+fn panel<'a>(board: &'a Json, title: &str) -> &'a Json {
+    list(&board["panels"]).find(|panel| panel["title"] == title).unwrap_or_else(|| panic!("no panel {title}"))
+}
+
+/// The panels that count events have the numbers of the replicas of [`ONE`], in any range.
+fn check_events(overview: &Json, fleet: &Json, [before, during, after]: &[Scene; 3]) {
+    let (replaced, successor) = (&during["app-0"].0, &after["app-1"].0);
+    let total = |board, title| points(panel(board, title)).map(|(_, _, value)| value).sum::<f64>();
+    let counted = |name, labels| sum(replaced, name, labels) + sum(successor, name, labels);
+    assert_eq!(total(overview, "Step-downs by reason"), counted("stepdowns_total", &[]));
+    assert_eq!(total(overview, "Attempts by outcome"), counted("acquire_attempts_total", &[]));
+    assert_eq!(total(overview, "Faults by kind"), counted("node_errors_total", &[]));
+    assert_eq!(total(fleet, "Elections"), counted("transitions_total", &[("event", "elected")]));
+    assert!(total(overview, "Releases and extends that did not work") > 0.0);
+    assert!(total(fleet, "Redis nodes that are down") > 0.0);
+
+    let refused = |metrics| sum(metrics, "node_errors_total", &[("kind", "connect")]);
+    let faults = refused(replaced) + refused(successor) - refused(&before["app-0"].0) - refused(&before["app-1"].0);
+    assert!(total(overview, "Share of faults") >= faults, "the faults of a pod that is gone count too");
+
+    let grown = |name| sum(successor, name, &[]) - sum(&before["app-1"].0, name, &[]);
+    let gap = grown("failover_gap_seconds_sum") / grown("failover_gap_seconds_count");
+    let (_, _, drawn) = points(panel(overview, "Time without a leader before an election")).last().unwrap();
+    assert!((drawn - gap).abs() < 0.001, "{gap} s are drawn as {drawn} s");
+
+    let down = points(panel(overview, "State of the Redis nodes")).filter(|(_, _, state)| *state == 0.0);
+    assert_eq!(down.map(|(labels, ..)| labels.to_string()).collect::<BTreeSet<_>>().len(), 2, "down beats quarantine");
+    for title in ["Redis nodes that may evict", "Publish errors", "Not yet published"] {
+        assert!(total(overview, title) > 0.0, "{title}");
+    }
+}
+
+/// Adds faults to the outage that would take a cluster, or exact timing, to cause.
+fn make_up_faults(during: &mut Scene) {
+    let (metrics, _) = during.get_mut("app-1").unwrap();
+    for (series, value) in metrics.iter_mut() {
+        if ["node_up", "node_quarantined", "eviction"].iter().any(|name| series.contains(name)) {
+            *value = 1.0;
+        }
+    }
+    metrics.insert(r#"redleader_publish_pending{target="label"}"#.to_owned(), 1.0);
+    metrics.insert(r#"redleader_publish_errors_total{target="label",code="timeout"}"#.to_owned(), 3.0);
 }
 
 // Case C107: label names collide with those of Kubernetes targets.
 #[test]
 #[ignore = "needs Prometheus: make test"]
 fn c107_every_query_returns_data_of_a_prometheus_that_saw_the_story() {
-    let mut world = World::start();
-    let prometheus = world.scraped();
-    let from = cause_faults(&mut world, &prometheus);
-    let to = now();
-    let boards = dashboards();
-    let mut asked: Vec<(String, String)> = boards.iter().flat_map(queries).collect();
-    asked.extend(rule_expressions());
-    let mut wrong = Vec::new();
-    let mut used = BTreeSet::new();
-    for (place, query) in &asked {
-        let without_data = WITHOUT_DATA.iter().find(|(name, _)| place == name || query.contains(name));
-        let series = prometheus.query_range(&filled(query, "prod"), from, to, 0.5);
-        match without_data {
-            None if !has_data(&series) => wrong.push(format!("{place} returns nothing: {query}")),
-            Some((_, why)) if has_data(&series) => wrong.push(format!("{place} returns data, though {why}")),
-            None => {}
-            Some((name, _)) => {
-                used.insert(*name);
-            }
-        }
-        // The other release has no faults. Its dashboards have data too, and none of the first release.
-        let of_faults = ["> 0", "== 0 and", "redleader_failover_gap_seconds"];
-        let is_fault = without_data.is_some() || of_faults.iter().any(|part| query.contains(part));
-        if place.contains(": ") && !is_fault {
-            let series = prometheus.query_range(&filled(query, "test"), from, to, 0.5);
-            if !has_data(&series) {
-                wrong.push(format!("{place} returns nothing for the other release"));
-            }
-            let foreign =
-                series.iter().any(|series| series.labels["namespace"].as_str().is_some_and(|name| name != "test"));
-            assert!(!foreign, "{place}: {series:?}");
-        }
-    }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert_eq!(used.len(), WITHOUT_DATA.len(), "some are in no query: {used:?}");
-    figure(
-        "O1, queries put to Prometheus",
-        &format!("{} over a story of {:.0} s, {} declared to have no data", asked.len(), to - from, WITHOUT_DATA.len()),
-    );
-    check_what_it_says(&prometheus, from, to);
-    check_how_many_series(&prometheus);
-    for label in TARGET_LABELS {
-        assert!(prometheus.query(&format!("{{exported_{label}!=\"\"}}")).is_empty(), "{label} is a label of redleader");
+    let mut scenes = play();
+    make_up_faults(&mut scenes[1]);
+    let [before, during, after] = &scenes;
+    let prometheus = Prometheus::back_filled(&week::samples(&[(3660, before), (1500, during), (1485, after)], ONE));
+    let open = |board, lock, range: Range| View { board, lock, range, end: END }.open(&prometheus);
+    let (mut boards, mut tables) = (Vec::new(), BTreeSet::new());
+    for range in [HOUR, DAY, WEEK] {
+        let [overviews, fleets] =
+            ["overview", "fleet"].map(|board| [NOBODY, ONE, TWO, GONE].map(|lock| open(board, Some(lock), range)));
+        tables.extend([table(&overviews), table(&fleets)]);
+        check_events(&overviews[1], &fleets[1], &scenes);
+        let all = open("fleet", None, range);
+        assert_eq!(reading(panel(&all, "Without a leader"), END), "2 (red)");
+        let outages = points(panel(&all, "Locks without exactly one leader"));
+        let old = outages.filter(|(_, at, _)| *at < (END - HOUR.length - 60) as f64).count();
+        assert_eq!(old, usize::from(END - range.length < OLD_OUTAGE), "an outage of one scrape in {range:?}");
+        boards.extend(overviews.into_iter().chain([all]));
     }
     if let Some(directory) = setting("REDLEADER_PICTURES") {
-        let path = std::path::Path::new(&directory).join("panels.json");
-        std::fs::write(&path, panel_data(&prometheus, from, to).to_string()).unwrap();
+        std::fs::write(std::path::Path::new(&directory).join("panels.json"), Json::from(boards).to_string()).unwrap();
     }
-    Judge::check_replicas(&world.replicas).assert_clean("O1, a story that Prometheus saw");
-}
-
-/// The number of series does not grow with the number of events.
-fn check_how_many_series(prometheus: &Prometheus) {
-    let most = prometheus.query("max by (pod) (max_over_time(scrape_samples_scraped{namespace='prod'}[5m]))");
-    // A scrape that failed has no samples.
-    let growth = prometheus.query(
-        "max by (pod) (max_over_time(scrape_samples_scraped{namespace='prod'}[5m])) \
-         - min by (pod) (min_over_time((scrape_samples_scraped{namespace='prod'} > 0)[5m:500ms]))",
-    );
-    assert_eq!((most.len(), growth.len()), (3, 3));
-    let counts = |of: &[(Json, f64)]| of.iter().map(|(_, count)| count.to_string()).collect::<Vec<_>>().join(", ");
-    figure(
-        "O5, series of a replica with 3 nodes",
-        &format!("{} at most; of these come and go {}", counts(&most), counts(&growth)),
-    );
-    // Series that come and go: holder, token, expiry, since and last extend; offset and rate of each clock; histograms of
-    // outcomes, which may appear with the first one.
-    assert!(most.iter().all(|(_, count)| *count <= 300.0), "{most:?}");
-    assert!(growth.iter().all(|(_, count)| *count <= 80.0), "{growth:?}");
-}
-
-/// The panels show the faults of this test.
-fn check_what_it_says(prometheus: &Prometheus, from: f64, to: f64) {
-    let panel = |title: &str| {
-        let boards = dashboards();
-        let mut panels = boards.iter().flat_map(|board| &board.panels);
-        let panel = panels
-            .find(|panel| panel.kind != "row" && panel.title == title)
-            .unwrap_or_else(|| panic!("no panel {title}"));
-        prometheus.query_range(&filled(&panel.targets[0].expr, "prod"), from, to, 0.5)
-    };
-    let leaders = values_of(&panel("Locks without a leader"));
-    assert!(leaders.contains(&0) && leaders.contains(&1), "{leaders:?}");
-    assert_eq!(values_of(&panel("Nodes")), BTreeSet::from([0, 1, 2]), "down, up and in quarantine");
-    let holders = panel("Holder");
-    assert_eq!(holders.len(), 3, "a row for each pod");
-    let reasons: BTreeSet<String> = panel("Step-downs by reason")
-        .iter()
-        .filter(|series| series.points.iter().any(|(_, value)| *value > 0.0))
-        .map(|series| series.labels["reason"].as_str().unwrap().to_owned())
-        .collect();
-    assert!(reasons.contains("resign") && reasons.contains("renew-timeout"), "{reasons:?}");
-    let alerts = prometheus.query(&format!("group by (alertname) (count_over_time(ALERTS[{}s]))", (to - from).ceil()));
-    let mut names: Vec<&str> = alerts.iter().map(|(labels, _)| labels["alertname"].as_str().unwrap()).collect();
-    names.sort_unstable();
-    figure("O1, alerts that became pending or fired", &names.join(", "));
-    for expected in ["RedleaderNoLeader", "RedleaderNodeDown", "RedleaderQuorumAtRisk", "RedleaderFlapping"] {
-        assert!(names.contains(&expected), "{expected}: {names:?}");
-    }
+    let page = std::fs::read_to_string("docs/observability.md").unwrap();
+    tables.retain(|rows| !page.contains(&format!("---|\n{rows}\n")));
+    assert!(tables.is_empty(), "docs/observability.md lacks:\n{}", Vec::from_iter(tables).join("\n"));
 }

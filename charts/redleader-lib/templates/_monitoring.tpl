@@ -70,7 +70,7 @@ release that is removed would take the dashboards of the others with it. */}}
 {{- $name := printf "%s-%s" $.name $board }}
 {{- $text := $.files.Get $path }}
 {{- /* In selectors, groupings, functions, legends and columns, but not the variable $cluster. */}}
-{{- range $place := list "%s=~" "(%s, " ", %s)" "\\\"%s\\\"" "{{%s}}" "\"%s\": " }}
+{{- range $place := list "{%s=" "(%s, " ", %s)" "\\\"%s\\\"" "{{%s}}" "\"%s\": " }}
   {{- $text = replace (printf $place "cluster") (printf $place ($.clusterLabel | default "cluster")) $text }}
 {{- end }}
 {{- with $.owner }}

@@ -4,6 +4,9 @@
 #
 # A lock is identified by `cluster`, `namespace` and `lock`, whatever jobs and pods its replicas are scraped as.
 # A pod that two jobs scrape counts once.
+#
+# Names of locks and Redis nodes are free text. In annotations, `?` replaces whatever could make a command, a link or a
+# mention of them in a shell or a chat; the labels have the exact names.
 groups:
   - name: redleader
     # Fixed, because the alerts judge gaps of seconds: an interval of a minute would not see them.
@@ -73,11 +76,29 @@ groups:
           or
           last_over_time(namespace_lock:redleader_led:timestamp[1h]) > time() - 86400
 
+      # When a replica of the lock was last scraped, remembered for as long.
+      - record: namespace_lock:redleader_scraped:timestamp
+        expr: |
+          max by (cluster, namespace, lock) (timestamp(redleader_is_leader))
+          or
+          last_over_time(namespace_lock:redleader_scraped:timestamp[1h]) > time() - 86400
+
+      - record: namespace_lock:redleader_fencing_token:max
+        expr: |
+          max by (cluster, namespace, lock) (redleader_fencing_token)
+
+      # The larger of two counts, neither of which is an estimate. Tokens show the elections of replicas that crash and
+      # lose their counters. Counters show leaderships that begin and end between two scrapes.
       - record: namespace_lock:redleader_elections:increase15m
         expr: |
-          sum by (cluster, namespace, lock) (
-            max by (cluster, namespace, lock, pod, instance) (
-              increase(redleader_transitions_total{event="elected"}[15m])
+          max by (cluster, namespace, lock) (
+            label_replace(changes(namespace_lock:redleader_fencing_token:max[15m]), "source", "token", "", "")
+            or
+            sum by (cluster, namespace, lock) (
+              max by (cluster, namespace, lock, pod, instance) (
+                changes(redleader_transitions_total{event="elected"}[15m])
+                - resets(redleader_transitions_total{event="elected"}[15m])
+              )
             )
           )
 
@@ -117,33 +138,46 @@ groups:
           and on (cluster, namespace, pod)
           redleader_is_leader
 
-      # Two ways to have no leader. Either replicas report, none leads, and none knows a holder: a failed scrape of the
-      # leader is not an outage. Or none has reported for two minutes, although the lock had a leader within a day.
+      # Replicas report, none leads, and none knows a holder: a failed scrape of the leader is not an outage.
       # A lock that never had a leader gets 15 minutes: its first images may still be pulled.
       - alert: RedleaderNoLeader
         expr: |
-          (
-              namespace_lock:redleader_leaders:count == 0
-            and on (cluster, namespace, lock)
-              (namespace_lock:redleader_led:timestamp or namespace_lock:redleader_leaders:count offset 15m)
-            unless on (cluster, namespace, lock)
-              count by (cluster, namespace, lock) (time() - timestamp(redleader_holder_info{holder!="foreign"}) < 90)
-          )
-          or
-          0 * (
-              namespace_lock:redleader_led:timestamp < time() - 120
-            unless on (cluster, namespace, lock)
-              namespace_lock:redleader_leaders:count
-          )
+          namespace_lock:redleader_leaders:count == 0
+          and on (cluster, namespace, lock)
+            (namespace_lock:redleader_led:timestamp or namespace_lock:redleader_leaders:count offset 15m)
+          unless on (cluster, namespace, lock)
+            count by (cluster, namespace, lock) (time() - timestamp(redleader_holder_info{holder!="foreign"}) < 90)
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: No replica leads {{ $labels.lock }}
+          summary: >-
+            No replica leads {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}
           description: >-
-            For a minute no replica of {{ $labels.lock }} in {{ $labels.namespace }} has led or known a holder, or none
-            has been scraped. Work that only a leader may do has stopped. Ask a replica for the reason with
-            `redleader status`.
+            For a minute no replica of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}
+            {{- with $labels.namespace }} in {{ . }}{{ end }} has led or known a holder. Work that only a leader may do
+            has stopped.
+            Ask any replica for the reason with `redleader status`, then check the Redis nodes with `redleader doctor`.
+            Do not delete the lock's key.
+          runbook: docs/runbooks/RedleaderNoLeader.md in the source of redleader
+
+      # A warning, because a workload that was scaled to zero or removed looks the same as one that has failed.
+      - alert: RedleaderReplicasGone
+        expr: |
+          time() - namespace_lock:redleader_scraped:timestamp > 120
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            All replicas of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} are gone
+          description: >-
+            No replica of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}
+            {{- with $labels.namespace }} in {{ . }}{{ end }} has been scraped for {{ $value | humanizeDuration }}.
+            Unless only the scrapes fail, its work has stopped.
+            Check whether its pods or processes run, and then their targets in Prometheus. If the workload was scaled to
+            zero or removed on purpose, silence this alert.
+          runbook: docs/runbooks/RedleaderReplicasGone.md in the source of redleader
 
       # Held for five minutes, so that a short overlap is reported too.
       - alert: RedleaderTwoLeaders
@@ -152,11 +186,14 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} replicas led {{ $labels.lock }} at once"
+          summary: >-
+            {{ $value }} replicas led {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} at once
           description: >-
-            {{ $value }} replicas of {{ $labels.lock }} in {{ $labels.namespace }} led at the same time within the last
-            five minutes. If both still lead, stop the one with the smaller fencing token. Then find the assumption that
-            is broken.
+            {{ $value }} replicas of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}
+            {{- with $labels.namespace }} in {{ . }}{{ end }} led at the same time within the last five minutes.
+            If both still lead, stop the one with the smaller fencing token. Then compare their lists of Redis nodes,
+            and run `redleader doctor`.
+          runbook: docs/runbooks/RedleaderTwoLeaders.md in the source of redleader
 
       # Nothing else would report that Prometheus has never scraped a replica.
       - alert: RedleaderNotScraped
@@ -166,10 +203,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Prometheus scrapes no replica of redleader
+          summary: >-
+            Prometheus scrapes no replica of redleader
           description: >-
-            For an hour Prometheus has had no sample of any replica, so no other alert of redleader can fire. Check the
-            targets of its PodMonitor, ServiceMonitor or scrape job.
+            For an hour Prometheus has had no sample of any replica, so nothing is known about any lock.
+            Check the targets of its PodMonitor, ServiceMonitor or scrape job.
+          runbook: docs/runbooks/RedleaderNotScraped.md in the source of redleader
 
       # A rollout of a few replicas causes fewer, even if each of them hands over once.
       - alert: RedleaderFlapping
@@ -178,10 +217,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.lock }} changes its leader too often"
+          summary: >-
+            {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} changes its leader too often
           description: >-
-            {{ $value | printf "%.0f" }} elections of {{ $labels.lock }} in {{ $labels.namespace }} within 15 minutes.
-            Each one restarts the work. `redleader_stepdowns_total` has the reasons.
+            At least {{ $value }} elections of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}
+            {{- with $labels.namespace }} in {{ . }}{{ end }} within 15 minutes. Each one restarts the work.
+            Find the reasons in `redleader_stepdowns_total`. If there are none, leaders crash: look for restarts and OOM
+            kills.
+          runbook: docs/runbooks/RedleaderFlapping.md in the source of redleader
 
       - alert: RedleaderExtendMarginLow
         expr: |
@@ -190,10 +233,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The leader of {{ $labels.lock }} extends its lease late
+          summary: >-
+            The leader of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} extends its lease late
           description: >-
-            {{ $value | humanizePercentage }} of the extends of {{ $labels.lock }} in {{ $labels.namespace }} are
-            confirmed with less than a third of the validity left. If one is too late, the leadership ends.
+            {{ $value | humanizePercentage }} of the extends of
+            {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}
+            {{- with $labels.namespace }} in {{ . }}{{ end }} are confirmed with less than a third of the validity left.
+            If one is too late, the leadership ends.
+            Check the latency of the Redis nodes with `redleader doctor`, and whether the leader gets enough CPU.
+          runbook: docs/runbooks/RedleaderExtendMarginLow.md in the source of redleader
 
       # Longer than it takes to drain a machine and start its pods elsewhere.
       - alert: RedleaderNodeDown
@@ -205,12 +253,18 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Node {{ $labels.node }} does not answer
+          summary: >-
+            Redis node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }} does not answer
           description: >-
-            {{ $value }} replicas in {{ $labels.namespace }} have had no answer from node {{ $labels.node }} for ten
-            minutes. Leadership goes on while a quorum of nodes is left.
+            {{ $value }} of the replicas{{ with $labels.namespace }} in {{ . }}{{ end }} had no answer from Redis node
+            {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }} for ten minutes. Leadership goes on while a quorum
+            is left.
+            Run `redleader doctor` beside such a replica for the reason. Bring the Redis node back at the same address,
+            with its data or empty.
+          runbook: docs/runbooks/RedleaderNodeDown.md in the source of redleader
 
-      # Lists of one or two nodes never have a node to spare, and that was a choice.
+      # Lists of one or two nodes never have a node to spare, and that was a choice. A warning, because one Redis node
+      # raises it for all of its locks; RedleaderNoLeader pages if the quorum is lost.
       - alert: RedleaderQuorumAtRisk
         expr: |
           namespace_lock:redleader_votes_to_spare:max <= 0
@@ -220,12 +274,17 @@ groups:
           ) > 0
         for: 10m
         labels:
-          severity: critical
+          severity: warning
         annotations:
-          summary: One more fault leaves {{ $labels.lock }} without a quorum
+          summary: >-
+            {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} has {{ if lt $value 0.0 }}no quorum of Redis
+            nodes{{ else }}no Redis node to spare{{ end }}
           description: >-
-            For ten minutes, so many nodes of {{ $labels.lock }} in {{ $labels.namespace }} have been down or in
-            quarantine that the quorum has {{ $value }} to spare. Below zero, no replica can lead.
+            For ten minutes, so many Redis nodes of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}
+            {{- with $labels.namespace }} in {{ . }}{{ end }} have been down or in quarantine that
+            {{ if lt $value 0.0 }}no replica can lead{{ else }}one more fault ends the leadership{{ end }}.
+            Find them with `redleader status`, and restart no other Redis node until they are back.
+          runbook: docs/runbooks/RedleaderQuorumAtRisk.md in the source of redleader
 
       # A restart costs one quarantine of seconds. A node that spends a quarter of its time in quarantine restarts or
       # loses its data repeatedly. Replicas that have just started know too little.
@@ -238,10 +297,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Node {{ $labels.node }} is repeatedly in quarantine
+          summary: >-
+            Redis node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }} is repeatedly in quarantine
           description: >-
-            For {{ $value | humanizePercentage }} of the last 15 minutes node {{ $labels.node }} had no vote for
-            replicas in {{ $labels.namespace }}, because it may have forgotten a grant.
+            For {{ $value | humanizePercentage }} of the last 15 minutes Redis node
+            {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }} had no vote for
+            replicas{{ with $labels.namespace }} in {{ . }}{{ end }}, because it may have forgotten a grant.
+            Look for restarts, fail-overs and flushes of that server.
+          runbook: docs/runbooks/RedleaderNodeQuarantined.md in the source of redleader
 
       - alert: RedleaderEvictionPolicyBad
         expr: |
@@ -250,10 +313,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Node {{ $labels.node }} may evict the lock
+          summary: >-
+            Redis node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }} may evict the lock
           description: >-
-            Node {{ $labels.node }} of replicas in {{ $labels.namespace }} has a memory limit and a policy that may
-            evict the lock's keys. Set maxmemory-policy to noeviction.
+            Redis node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }} of
+            replicas{{ with $labels.namespace }} in {{ . }}{{ end }} has a memory limit and a policy that may evict the
+            lock's keys.
+            Set its maxmemory-policy to noeviction; replicas notice that within a minute.
+          runbook: docs/runbooks/RedleaderEvictionPolicyBad.md in the source of redleader
 
       - alert: RedleaderPublishFailing
         expr: |
@@ -266,10 +333,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.pod }} cannot publish its state in Kubernetes"
+          summary: >-
+            {{ $labels.pod }} cannot publish its state in Kubernetes
           description: >-
-            The {{ $labels.target }} that {{ $labels.pod }} in {{ $labels.namespace }} publishes has been out of date
-            for two minutes, or requests keep failing. Clients that select the leader by it may reach the wrong pod.
+            The {{ $labels.target }} that {{ $labels.pod }} {{- with $labels.namespace }} in {{ . }}{{ end }} publishes
+            has been out of date for two minutes, or requests keep failing. Clients that select the leader by it may
+            reach the wrong pod.
+            Read the log of redleader in that pod: it has the API server's answer, such as a missing right.
+          runbook: docs/runbooks/RedleaderPublishFailing.md in the source of redleader
 
       # A pod that has never been Ready gets 15 minutes: the app's image may still be pulled.
       - alert: RedleaderLeaderNotReady
@@ -283,10 +354,15 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The leader of {{ $labels.lock }} is not Ready
+          summary: >-
+            The leader of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} is not Ready
           description: >-
-            Pod {{ $labels.pod }} in {{ $labels.namespace }} has led {{ $labels.lock }} for two minutes without being
-            Ready. No Service sends it requests, and no other pod may do its work.
+            Pod {{ $labels.pod }} {{- with $labels.namespace }} in {{ . }}{{ end }} has led
+            {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} for two minutes without being Ready. No
+            Service sends it requests, and no other pod may do its work.
+            Find the failing probe with `kubectl describe pod`. To hand over, run `redleader resign --for 10m` in the
+            pod.
+          runbook: docs/runbooks/RedleaderLeaderNotReady.md in the source of redleader
 
       # The clocks of nodes and replicas may differ in rate by the clock margin, 10 % by default. One per cent is a
       # hundred times the error of a healthy clock.
@@ -297,19 +373,39 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The rate of node {{ $labels.node }}'s clock is wrong
+          summary: >-
+            The clock of Redis node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }} runs at a wrong rate
           description: >-
-            Compared with the clocks of replicas in {{ $labels.namespace }}, the clock of node {{ $labels.node }} is off
-            by {{ $value | humanizePercentage }}. Beyond the clock margin, two replicas could lead.
+            Compared with the clocks of replicas{{ with $labels.namespace }} in {{ . }}{{ end }}, the clock of Redis
+            node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }} is off by {{ $value | humanizePercentage }}.
+            Beyond the clock margin, two replicas could lead.
+            Check the time service of its machine, or of the replica's machine if all Redis nodes are reported.
+          runbook: docs/runbooks/RedleaderClockRateSuspicious.md in the source of redleader
 
+      # Lists that differ by exactly one Redis node are safe, and their rollout gets half an hour.
       - alert: RedleaderListMismatch
         expr: |
           max by (cluster, namespace, lock) (redleader_list_mismatch) == 1
+          unless (
+            count by (cluster, namespace, lock) (
+              count by (cluster, namespace, lock, node) (
+                redleader_node_up * ignoring (node, lock) group_left (lock) redleader_list_mismatch
+              )
+              < on (cluster, namespace, lock) group_left ()
+              count by (cluster, namespace, lock) (redleader_list_mismatch)
+            ) == 1
+            unless max by (cluster, namespace, lock) (redleader_list_mismatch offset 30m) == 1
+          )
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: Replicas of {{ $labels.lock }} have different lists of nodes
+          summary: >-
+            Replicas of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} have different lists of Redis
+            nodes
           description: >-
-            A replica of {{ $labels.lock }} in {{ $labels.namespace }} has used another list of nodes than the holder
-            for five minutes. Lists may differ by one node, and only while a change is being rolled out.
+            A replica of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}
+            {{- with $labels.namespace }} in {{ . }}{{ end }} uses another list of Redis nodes than the holder. Lists
+            may differ by one Redis node, and only during a rollout.
+            Compare `--redis` of all replicas, and finish or undo the rollout.
+          runbook: docs/runbooks/RedleaderListMismatch.md in the source of redleader

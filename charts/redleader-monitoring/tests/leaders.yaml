@@ -89,22 +89,31 @@ tests:
         exp_samples: [{labels: '{alertname="RedleaderNoLeader", cluster="eu"}', value: 1}]
 
   # All replicas of one lock are gone from 00:10:00 on, and those of another lock live.
-  - name: "RedleaderNoLeader fires: for hours, beside a healthy lock"
+  - name: "RedleaderReplicasGone fires: for more than an hour, beside a healthy lock"
     interval: 15s
     input_series:
       - {series: 'redleader_is_leader{namespace="prod", lock="gone", pod="a"}', values: "1x40 stale"}
       - {series: 'redleader_leader_since_timestamp_seconds{namespace="prod", lock="gone", pod="a"}', values: "0x40 stale"}
       - {series: 'redleader_fencing_token{namespace="prod", lock="gone", pod="a"}', values: "7x40 stale"}
-      - {series: 'redleader_is_leader{namespace="prod", lock="alive", pod="b"}', values: "1x720"}
-      - {series: 'redleader_leader_since_timestamp_seconds{namespace="prod", lock="alive", pod="b"}', values: "0x720"}
-      - {series: 'redleader_fencing_token{namespace="prod", lock="alive", pod="b"}', values: "7x720"}
+      - {series: 'redleader_is_leader{namespace="prod", lock="alive", pod="b"}', values: "1x300"}
+      - {series: 'redleader_leader_since_timestamp_seconds{namespace="prod", lock="alive", pod="b"}', values: "0x300"}
+      - {series: 'redleader_fencing_token{namespace="prod", lock="alive", pod="b"}', values: "7x300"}
     promql_expr_test:
       - expr: count by (alertname, lock) (ALERTS{alertstate="firing"})
         eval_time: 14m
-        exp_samples: [{labels: '{alertname="RedleaderNoLeader", lock="gone"}', value: 1}]
+        exp_samples: [{labels: '{alertname="RedleaderReplicasGone", lock="gone"}', value: 1}]
       - expr: count by (alertname, lock) (ALERTS{alertstate="firing"})
-        eval_time: 3h
-        exp_samples: [{labels: '{alertname="RedleaderNoLeader", lock="gone"}', value: 1}]
+        eval_time: 75m
+        exp_samples: [{labels: '{alertname="RedleaderReplicasGone", lock="gone"}', value: 1}]
+
+  - name: "RedleaderReplicasGone is silent: all pods are replaced within two minutes"
+    interval: 15s
+    input_series:
+      - {series: 'redleader_is_leader{namespace="prod", lock="job", pod="a"}', values: "0x4 stale"}
+      - {series: 'redleader_is_leader{namespace="prod", lock="job", pod="b"}', values: "_x12 0x20"}
+    promql_expr_test:
+      - expr: group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[7m]))
+        eval_time: 7m
 
   # Replicas wait for ten minutes until the nodes' image is there. The alerts were installed with them.
   - name: "RedleaderNoLeader is silent: a first install with a slow pull"
@@ -144,8 +153,8 @@ tests:
       - {series: 'redleader_leader_since_timestamp_seconds{namespace="prod", lock="job", pod="a"}', values: "_x200 2990x280"}
       - {series: 'redleader_fencing_token{namespace="prod", lock="job", pod="a"}', values: "_x200 7x280"}
     promql_expr_test:
-      - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[2h]))
-        eval_time: 2h
+      - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[65m]))
+        eval_time: 65m
 
   - name: "RedleaderFlapping fires: a new leader every minute"
     interval: 15s
@@ -157,6 +166,30 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 8m30s
         exp_samples: [{labels: '{alertname="RedleaderFlapping"}', value: 1}]
+
+  # Each new process is elected before its first scrape, so its counter never changes.
+  - name: "RedleaderFlapping fires: a crash loop"
+    interval: 1m
+    input_series:
+      - {series: 'redleader_transitions_total{namespace="prod", lock="job", pod="a", event="elected"}', values: "1x9"}
+      - {series: 'redleader_fencing_token{namespace="prod", lock="job", pod="a"}', values: "7+1x9"}
+    promql_expr_test:
+      - expr: group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[9m]))
+        eval_time: 9m
+        exp_samples: [{labels: '{alertname="RedleaderFlapping"}', value: 1}]
+
+  - name: "RedleaderFlapping is silent: a rollout of five"
+    interval: 1m
+    input_series:
+      - {series: 'redleader_transitions_total{namespace="prod", lock="job", pod="a", event="elected"}', values: "0x1 1 stale"}
+      - {series: 'redleader_transitions_total{namespace="prod", lock="job", pod="b", event="elected"}', values: "0x2 1 stale"}
+      - {series: 'redleader_transitions_total{namespace="prod", lock="job", pod="c", event="elected"}', values: "0x3 1 stale"}
+      - {series: 'redleader_transitions_total{namespace="prod", lock="job", pod="d", event="elected"}', values: "0x4 1 stale"}
+      - {series: 'redleader_transitions_total{namespace="prod", lock="job", pod="e", event="elected"}', values: "0x5 1 stale"}
+      - {series: 'redleader_fencing_token{namespace="prod", lock="job", pod="f"}', values: "7 7+1x5 12x3"}
+    promql_expr_test:
+      - expr: group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[9m]))
+        eval_time: 9m
 
   # Each of three replicas is replaced, and each of the new ones leads once. Two jobs scrape them.
   - name: "RedleaderFlapping is silent: a rollout"

@@ -157,3 +157,36 @@ tests:
     promql_expr_test:
       - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[15m]))
         eval_time: 15m
+
+  - name: "RedleaderListMismatch fires: one more Redis node, but only after half an hour"
+    interval: 15s
+    input_series:
+      - *leads
+      - *since
+      - *up1
+      - {series: 'redleader_list_mismatch{namespace="prod", lock="job", pod="a"}', values: "0x150"}
+      - {series: 'redleader_list_mismatch{namespace="prod", lock="job", pod="b"}', values: "1x150"}
+      - {series: 'redleader_node_up{namespace="prod", pod="b", node="redis-1:6379"}', values: "1x150"}
+      - {series: 'redleader_node_up{namespace="prod", pod="b", node="redis-2:6379"}', values: "1x150"}
+    promql_expr_test:
+      - expr: group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[34m]))
+        eval_time: 34m
+      - expr: group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[36m]))
+        eval_time: 36m
+        exp_samples: [{labels: '{alertname="RedleaderListMismatch"}', value: 1}]
+
+  - name: "RedleaderListMismatch fires: two more Redis nodes"
+    interval: 15s
+    input_series:
+      - *leads
+      - *since
+      - *up1
+      - {series: 'redleader_list_mismatch{namespace="prod", lock="job", pod="a"}', values: "0x150"}
+      - {series: 'redleader_list_mismatch{namespace="prod", lock="job", pod="b"}', values: "1x150"}
+      - {series: 'redleader_node_up{namespace="prod", pod="b", node="redis-1:6379"}', values: "1x150"}
+      - {series: 'redleader_node_up{namespace="prod", pod="b", node="redis-2:6379"}', values: "1x150"}
+      - {series: 'redleader_node_up{namespace="prod", pod="b", node="redis-3:6379"}', values: "1x150"}
+    promql_expr_test:
+      - expr: group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[6m]))
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="RedleaderListMismatch"}', value: 1}]

@@ -8,8 +8,11 @@ use serde_json::Value as Json;
 
 use super::http::HttpConnection;
 use super::ports::Port;
-use super::process::Process;
+use super::process::{Process, run};
 use super::temp::TempDir;
+use super::wait::eventually;
+
+const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Prometheus with a configuration of the test's. Killed on drop.
 #[derive(Debug)]
@@ -32,18 +35,40 @@ impl Prometheus {
     /// Starts it with scrapes every `scrape`, the lines of `configuration` below `scrape_configs:` (a job that is named
     /// there, or `rule_files` after it), and with `files` beside its configuration.
     pub fn start(scrape: Duration, configuration: &str, files: &[(&str, &str)]) -> Self {
-        let (directory, port) = (TempDir::new(), Port::claim());
+        let directory = TempDir::new();
         for (name, content) in files {
             directory.write(name, content);
         }
-        let config = directory.write(
+        directory.write(
             "prometheus.yml",
             &format!(
                 "global: {{scrape_interval: {0}ms, scrape_timeout: {0}ms}}\nscrape_configs:\n{configuration}",
                 scrape.as_millis()
             ),
         );
+        Self::serve(directory, &[])
+    }
+
+    /// Starts it with `samples`, which are OpenMetrics and 15 seconds apart, and waits until it answers.
+    pub fn back_filled(samples: &str) -> Self {
+        let directory = TempDir::new();
+        directory.write("prometheus.yml", "");
+        let mut command = Command::new("promtool");
+        // The file is read once for each block.
+        command.args(["tsdb", "create-blocks-from", "--max-block-duration=2000h", "openmetrics"]);
+        command.arg(directory.write("samples", samples)).arg(directory.join("data"));
+        let output = run("promtool", command, PATIENCE);
+        assert_eq!(output.code, 0, "{output:?}");
+        // Such samples cannot mark the end of a series, as a scrape does.
+        let prometheus = Self::serve(directory, &["--query.lookback-delta=14s"]);
+        eventually("Prometheus answers", PATIENCE, || prometheus.value("vector(1)"));
+        prometheus
+    }
+
+    fn serve(directory: TempDir, flags: &[&str]) -> Self {
+        let (config, port) = (directory.join("prometheus.yml"), Port::claim());
         let mut command = Command::new("prometheus");
+        command.args(flags);
         command.arg(format!("--config.file={}", config.display()));
         command.arg(format!("--storage.tsdb.path={}", directory.join("data").display()));
         command.arg(format!("--web.listen-address={}", port.address()));
@@ -56,8 +81,7 @@ impl Prometheus {
     /// # Panics
     /// When it says that the question is wrong.
     pub fn api(&self, path: &str) -> Json {
-        // A query over a whole story takes longer than a probe.
-        let connection = HttpConnection::connect(&self.port.address(), Duration::from_secs(20));
+        let connection = HttpConnection::connect(&self.port.address(), PATIENCE);
         let Ok(response) = connection.and_then(|mut connection| connection.get(path)) else { return Json::Null };
         let json: Json = serde_json::from_str(&response.body).unwrap_or(Json::Null);
         assert_ne!(json["status"], "error", "{path}: {json}");
@@ -76,7 +100,7 @@ impl Prometheus {
     }
 
     /// A query over a span of time, in seconds since 1970.
-    pub fn query_range(&self, expression: &str, from: f64, to: f64, step: f64) -> Vec<Series> {
+    pub fn query_range(&self, expression: &str, from: u64, to: u64, step: u64) -> Vec<Series> {
         let encoded = utf8_percent_encode(expression, NON_ALPHANUMERIC);
         let data = self.api(&format!("/api/v1/query_range?query={encoded}&start={from}&end={to}&step={step}"));
         let point = |point: &Json| (point[0].as_f64().unwrap(), point[1].as_str().unwrap().parse().unwrap());
@@ -84,7 +108,14 @@ impl Prometheus {
             labels: series["metric"].clone(),
             points: series["values"].as_array().unwrap().iter().map(point).collect(),
         };
-        data["result"].as_array().unwrap_or(&Vec::new()).iter().map(series).collect()
+        data["result"].as_array().expect("Prometheus answers").iter().map(series).collect()
+    }
+
+    /// The values of a label in the series that `selector` matches within a span of time.
+    pub fn label_values(&self, label: &str, selector: &str, from: u64, to: u64) -> Vec<String> {
+        let encoded = utf8_percent_encode(selector, NON_ALPHANUMERIC);
+        let data = self.api(&format!("/api/v1/label/{label}/values?match[]={encoded}&start={from}&end={to}"));
+        serde_json::from_value(data).expect("Prometheus answers")
     }
 
     /// The value of the one series that an expression gives.

@@ -1,0 +1,146 @@
+//! A stand-in for Grafana, which the tests do not have: it asks what a dashboard asks, and puts the answers into words.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value as Json, json};
+
+use crate::support::Prometheus;
+
+/// A time range with the steps of its lines and of its bars, in seconds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Range {
+    pub(super) length: u64,
+    step: u64,
+    bar: u64,
+}
+
+pub(super) const HOUR: Range = Range { length: 3600, step: 15, bar: 20 };
+pub(super) const DAY: Range = Range { length: 86_400, step: 120, bar: 600 };
+pub(super) const WEEK: Range = Range { length: 7 * 86_400, step: 900, bar: 3600 };
+
+/// What a reader has chosen at the top of a dashboard.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct View<'a> {
+    pub(super) board: &'a str,
+    /// `None`: all.
+    pub(super) lock: Option<&'a str>,
+    pub(super) range: Range,
+    pub(super) end: u64,
+}
+
+impl View<'_> {
+    /// The dashboard with `series` and `step` in each target. Variables and annotations are asked too.
+    pub(super) fn open(&self, prometheus: &Prometheus) -> Json {
+        let path = format!("charts/redleader-monitoring/files/dashboards/{}.json", self.board);
+        let mut board: Json = serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
+        let from = self.end - self.range.length;
+        for panel in board["panels"].as_array_mut().unwrap() {
+            let least = panel["interval"].as_str().map_or(0, seconds);
+            let step = least.max(if panel["maxDataPoints"].is_null() { self.range.step } else { self.range.bar });
+            for target in panel["targets"].as_array_mut().into_iter().flatten() {
+                let query = self.interpolate(target["expr"].as_str().unwrap(), step);
+                let from = if target["instant"] == true { self.end } else { from };
+                let series = prometheus.query_range(&query, from, self.end, step);
+                let mut points = series.iter().flat_map(|series| &series.points);
+                assert!(points.all(|(_, value)| value.is_finite()), "{self:?}: not a number: {query}");
+                target["series"] =
+                    series.iter().map(|one| json!({"labels": one.labels, "points": one.points})).collect();
+                target["step"] = step.into();
+            }
+        }
+        for query in list(&board["annotations"]["list"]).filter_map(|annotation| annotation["expr"].as_str()) {
+            let elections = prometheus.query_range(&self.interpolate(query, 60), from, self.end, 60);
+            assert!(!elections.is_empty(), "{self:?}: {query}");
+        }
+        for query in list(&board["templating"]["list"]).filter_map(|variable| variable["definition"].as_str()) {
+            let (selector, label) = query["label_values(".len()..query.len() - 1].rsplit_once(", ").unwrap();
+            let offered = prometheus.label_values(label, &self.interpolate(selector, 0), from, self.end);
+            assert_eq!(offered.is_empty(), label == "cluster", "{self:?}: {query}");
+            assert!(
+                label != "lock" || self.lock.is_none_or(|lock| offered.iter().any(|name| name == lock)),
+                "{self:?}"
+            );
+        }
+        board["view"] = json!({"from": from, "to": self.end, "lock": self.lock});
+        board
+    }
+
+    /// Grafana (`escaping.ts` of its Prometheus package) escapes a value as a regular expression only if its variable can
+    /// have several, as those of Fleet can. It escapes quotes like this with `prometheusSpecialCharsInLabelValues`; other
+    /// names come out the same without.
+    fn interpolate(&self, query: &str, step: u64) -> String {
+        let is_multi = self.board == "fleet";
+        let lock = self.lock.map_or(".*".to_owned(), |lock| {
+            escape(&escape(lock, if is_multi { r#"\"'$^*{}[]+?.()|"# } else { "" }), r#"\""#)
+        });
+        let variables = [
+            ("$__interval", format!("{step}s")),
+            ("$__rate_interval", format!("{}s", (step + 15).max(60))),
+            ("$__range", format!("{}s", self.range.length)),
+            ("$cluster", if is_multi { ".*" } else { "" }.to_owned()),
+            ("$job", ".*".to_owned()),
+            ("$namespace", "prod".to_owned()),
+            ("$pod", ".*".to_owned()),
+            ("$node_timeout", "0.4".to_owned()),
+            ("$lock", lock),
+        ];
+        variables.iter().fold(query.to_owned(), |query, (name, value)| query.replace(name, value))
+    }
+}
+
+fn escape(text: &str, special: &str) -> String {
+    text.chars().flat_map(|letter| special.contains(letter).then_some('\\').into_iter().chain([letter])).collect()
+}
+
+fn seconds(interval: &str) -> u64 {
+    let (number, unit) = interval.split_at(interval.len() - 1);
+    number.parse::<u64>().unwrap() * if unit == "m" { 60 } else { 1 }
+}
+
+pub(super) fn list(json: &Json) -> impl Iterator<Item = &Json> {
+    json.as_array().into_iter().flatten()
+}
+
+/// Labels, time and value of each point that the first query of a panel returned.
+pub(super) fn points(panel: &Json) -> impl Iterator<Item = (&Json, f64, f64)> {
+    list(&panel["targets"][0]["series"]).flat_map(|series| {
+        list(&series["points"]).map(|point| (&series["labels"], point[0].as_f64().unwrap(), point[1].as_f64().unwrap()))
+    })
+}
+
+/// What a panel shows at the end of its range, in the words of docs/observability.md.
+pub(super) fn reading(panel: &Json, end: u64) -> String {
+    let config = &panel["fieldConfig"]["defaults"];
+    let now = points(panel).filter(|(_, at, value)| *at == end as f64 && (panel["type"] != "heatmap" || *value > 0.0));
+    let words: BTreeSet<String> = now.map(|(labels, _, value)| word(panel, labels, value)).collect();
+    match (words.is_empty(), panel["type"] == "stat") {
+        (false, _) => Vec::from_iter(words).join(", "),
+        (true, true) => coloured(config, config["noValue"].as_str().unwrap_or("No data"), f64::MIN),
+        (true, false) => "blank".to_owned(),
+    }
+}
+
+fn word(panel: &Json, labels: &Json, value: f64) -> String {
+    let config = &panel["fieldConfig"]["defaults"];
+    let mapped = |mappings: &Json| {
+        let state = &mappings[0]["options"][value.to_string()];
+        format!("{} ({})", state["text"].as_str().unwrap_or("?"), state["color"].as_str().unwrap_or("?"))
+    };
+    match panel["type"].as_str().unwrap() {
+        "stat" if config["mappings"][0]["options"][value.to_string()].is_object() => mapped(&config["mappings"]),
+        "state-timeline" => mapped(&config["mappings"]),
+        "table" => mapped(&panel["fieldConfig"]["overrides"][0]["properties"][2]["value"]),
+        "stat" if panel["options"]["textMode"] == "name" => coloured(config, labels["holder"].as_str().unwrap(), value),
+        "stat" if config["unit"] == "none" && value < 100.0 => coloured(config, &value.to_string(), value),
+        _ => "values".to_owned(),
+    }
+}
+
+fn coloured(config: &Json, text: &str, value: f64) -> String {
+    let steps = list(&config["thresholds"]["steps"]);
+    let reached = steps.filter(|step| step["value"].as_f64().is_none_or(|from| value >= from)).last().unwrap();
+    match reached["color"].as_str().unwrap() {
+        "text" => text.to_owned(),
+        colour => format!("{text} ({colour})"),
+    }
+}

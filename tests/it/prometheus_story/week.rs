@@ -1,0 +1,56 @@
+//! A week of samples, back-filled from what real replicas served at a few moments.
+//!
+//! Each moment is repeated every 15 seconds until the next one. Its timestamps move along, and a leader's histograms of
+//! extends grow by their own content. Before the last hour there is only `redleader_is_leader` of one lock.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+/// What `/metrics` of each pod had, and when, in seconds since 1970.
+pub(super) type Scene = BTreeMap<String, (BTreeMap<String, f64>, f64)>;
+
+/// The end of the week, at a full hour.
+pub(super) const END: u64 = 1_700_006_400;
+/// The only scrape of the earlier days that found no leader. No step of a panel falls on it.
+pub(super) const OLD_OUTAGE: u64 = END - 3 * 86_400 + 405;
+const SCRAPE: usize = 15;
+
+/// The samples as OpenMetrics. Each scene comes with its beginning, in seconds before the end.
+pub(super) fn samples(scenes: &[(u64, &Scene)], old_lock: &str) -> String {
+    let mut text = String::new();
+    let begin = END - scenes[0].0;
+    for at in (END - 7 * 86_400..begin).step_by(SCRAPE) {
+        let series = scraped(&format!("redleader_is_leader{{lock=\"{old_lock}\"}}"), "app-0", "pods");
+        let _ = writeln!(text, "{series} {} {at}", u8::from(at != OLD_OUTAGE));
+    }
+    let mut earlier = BTreeMap::new();
+    for at in (begin..=END).step_by(SCRAPE) {
+        let (_, scene) = scenes.iter().rfind(|(ago, _)| END - ago <= at).unwrap();
+        for (pod, (metrics, taken)) in *scene {
+            let leads = metrics.keys().any(|series| series.contains("leader_since"));
+            for (series, value) in metrics {
+                let value = if series.contains("leader_since") {
+                    *earlier.entry((pod, series)).or_insert(at as f64)
+                } else if series.contains("timestamp") {
+                    value - taken + at as f64
+                } else if series.contains("extend") && !series.contains("attempts") {
+                    let total = earlier.entry((pod, series)).or_default();
+                    *total += if leads { *value } else { 0.0 };
+                    *total
+                } else {
+                    *value
+                };
+                let jobs: &[&str] = if pod == "app-1" { &["pods", "services"] } else { &["pods"] };
+                for job in jobs {
+                    let _ = writeln!(text, "{} {value} {at}", scraped(series, pod, job));
+                }
+            }
+        }
+    }
+    text + "# EOF\n"
+}
+
+fn scraped(series: &str, pod: &str, job: &str) -> String {
+    let open = series.strip_suffix('}').map_or_else(|| format!("{series}{{"), |labelled| format!("{labelled},"));
+    format!("{open}namespace=\"prod\",job=\"{job}\",pod=\"{pod}\",instance=\"{pod}:9797\"}}")
+}
