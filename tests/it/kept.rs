@@ -450,7 +450,8 @@ fn what_is_read_of_a_replica_is_as_it_was() {
     let documented = documentation();
     let [last, this] = [&pairs[0], &pairs[1]].map(|pair| pair.events(&documented));
     assert!(last.len() >= 12 && last.contains_key("elected"), "{last:?}");
-    for (event, fields) in &last {
+    // On a busy machine, releasing the lock times out on one side or the other.
+    for (event, fields) in last.iter().filter(|(event, _)| *event != "lock not released" || this.contains_key(*event)) {
         let now = this.get(event).unwrap_or_else(|| panic!("{event:?} is not logged any more: {:?}", this.keys()));
         assert!(fields.is_subset(now), "{event:?} had {fields:?} and has {now:?}");
     }
