@@ -188,6 +188,7 @@ pub fn control_answer(bytes: &[u8]) {
         }
         Err(error) => error.to_string(),
     };
+    let shown = redleader::program::lines::Lines::from(shown);
     assert!(shown.chars().all(|letter| letter == '\n' || !letter.is_control()), "{shown:?}");
 }
 

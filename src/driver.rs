@@ -85,6 +85,11 @@ impl Driver {
         if let Outcome::Failed(kind) = reply.outcome {
             self.observer.node_failed(reply.node, kind);
         }
+        if reply.op != Op::Extend
+            && let Outcome::Answer(answer) = &reply.outcome
+        {
+            self.publisher.note_answer(answer, reply.received);
+        }
         self.change(|core, now| core.handle_reply(now, reply));
     }
 

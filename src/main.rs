@@ -5,7 +5,8 @@ use std::io::Write as _;
 
 use redleader::program::cli::{self, Command};
 use redleader::program::command::{
-    CommandOutput, Stream, completions, control, demo, die_with_parent, doctor, install, label_leader, status, wait,
+    CommandOutput, Stream, completions, demo, die_with_parent, doctor, drain, install, label_leader, resign, status,
+    wait,
 };
 use redleader::program::config::{
     Checked, CompletionsConfig, Config, ConfigError, DemoConfig, DoctorConfig, DrainConfig, InstallConfig,
@@ -48,8 +49,8 @@ fn dispatch(command: Command) -> u8 {
         Command::Doctor(args) => until_stopped(DoctorConfig::from_args(&args), doctor::doctor),
         Command::Wait(args) => until_stopped(WaitConfig::from_args(&args), wait::wait),
         Command::LabelLeader(args) => until_stopped(LabelLeaderConfig::from_args(&args), label_leader::label_leader),
-        Command::Resign(args) => until_stopped(ResignConfig::from_args(&args), control::resign),
-        Command::Drain(args) => until_stopped(DrainConfig::from_args(&args), control::drain),
+        Command::Resign(args) => until_stopped(ResignConfig::from_args(&args), resign::resign),
+        Command::Drain(args) => until_stopped(DrainConfig::from_args(&args), drain::drain),
         Command::Demo(args) => block_on(DemoConfig::from_args(&args), demo::demo),
         Command::Install(args) => call(InstallConfig::from_args(&args), |config| install::install(&config)),
         Command::Completions(args) => {
@@ -114,7 +115,11 @@ fn block_on<C, F: Future<Output = CommandOutput>>(
         let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => runtime,
             Err(error) => {
-                return CommandOutput { text: error.to_string(), stream: Stream::Stderr, code: ExitCode::Failed };
+                return CommandOutput {
+                    text: error.to_string().into(),
+                    stream: Stream::Stderr,
+                    code: ExitCode::Failed,
+                };
             }
         };
         let output = runtime.block_on(async { command(config).await });
@@ -129,7 +134,7 @@ fn call<C>(config: Result<Checked<C>, ConfigError>, command: impl FnOnce(C) -> C
         Ok(Checked { config, warnings }) => {
             warn(&warnings);
             let CommandOutput { text, stream, code } = command(config);
-            print(&Lines::built_in(&text), stream, code)
+            print(&text, stream, code)
         }
         Err(error) => print(&error.lines(), Stream::Stderr, ExitCode::Refused),
     }
@@ -148,6 +153,8 @@ fn warn(warnings: &[String]) {
 fn print(text: &Lines, stream: Stream, code: ExitCode) -> u8 {
     match stream {
         Stream::Stdout => {
+            // Progress comes before the result, even if stdout and stderr are the same file.
+            log::finish();
             // If stdout is closed, the exit code still has the result.
             let _ = std::io::stdout().write_all(text.as_bytes());
         }

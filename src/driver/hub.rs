@@ -318,7 +318,8 @@ impl Hall {
     fn admit_next(&mut self) -> bool {
         let next = lock(&self.shared.arrivals).pop_front();
         let Some(Arrival { driver, scripts, nodes, hub }) = next else { return false };
-        let id = self.shared.client.lock().join(scripts, &nodes, true);
+        let identity = driver.publisher.look(|core| core.identity().clone());
+        let id = self.shared.client.lock().join(scripts, &nodes, true, Some(identity));
         // Nobody else sets it.
         let _ = driver.seat.0.set(id);
         self.elections.insert(id, Resident { driver, due: Moment::default(), _hub: hub });

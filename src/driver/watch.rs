@@ -14,6 +14,7 @@ use crate::driver::history::{History, Past};
 use redleader_core::Core;
 use redleader_core::event::Event;
 use redleader_core::leadership::{Belief, Leadership, StandBack};
+use redleader_core::reply::Answer;
 
 /// What a watch looks at: an election, or a value that stands for one in a test.
 #[doc(hidden)]
@@ -247,6 +248,11 @@ impl<V: View> Publisher<V> {
     /// Records the change that an event brings, for the status page.
     pub fn note(&self, event: &Event, now: Moment) {
         self.0.history.note(event, now);
+    }
+
+    /// Records a leadership that only this answer shows, for the status page.
+    pub(super) fn note_answer(&self, answer: &Answer, now: Moment) {
+        self.0.history.note_answer(answer, now);
     }
 
     /// Records that the loop runs.

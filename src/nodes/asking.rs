@@ -44,7 +44,7 @@ impl Asking {
     /// When the process has no file descriptors left.
     pub fn start(nodes: Vec<NodeSettings>, lock: &LockName, is_woken: bool) -> io::Result<(Self, Inbox)> {
         let mut client = Client::new(nodes.clone())?;
-        let lock = client.join(Scripts::new(lock, nodes.iter().map(|node| &node.url)), &nodes, is_woken);
+        let lock = client.join(Scripts::new(lock, nodes.iter().map(|node| &node.url)), &nodes, is_woken, None);
         let client = SharedClient::new(client);
         let (sender, inputs) = mpsc::channel(INPUTS * nodes.len().max(1));
         let woken = Arc::new(Notify::new());

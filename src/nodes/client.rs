@@ -16,6 +16,7 @@ use crate::nodes::node::request::{Asker, Listen, Pending};
 use crate::nodes::node::{Around, Node, NodeSettings, Reached, subscription};
 use crate::nodes::script::Scripts;
 use crate::nodes::wakes::Wakes;
+use redleader_core::name::Identity;
 use redleader_core::reply::{AttemptId, Kind, NodeIndex, NodeRequest, Operation, Plain};
 use tokio::sync::watch;
 
@@ -60,13 +61,19 @@ impl Client {
         })
     }
 
-    /// Adds a lock, whose times are in `nodes`. `is_woken`: whether to listen for its releases. Must be called inside the
-    /// runtime that polls.
-    pub fn join(&mut self, scripts: Scripts, nodes: &[NodeSettings], is_woken: bool) -> LockId {
+    /// Adds a lock, whose times are in `nodes`. `is_woken`: whether to listen for its releases. `identity`: its
+    /// answer to a roll call. Must be called inside the runtime that polls.
+    pub fn join(
+        &mut self,
+        scripts: Scripts,
+        nodes: &[NodeSettings],
+        is_woken: bool,
+        identity: Option<Identity>,
+    ) -> LockId {
         let lock = scripts.lock().filter(|_| is_woken).cloned();
         let id = self.around.locks.add(scripts);
         if let Some(lock) = lock {
-            self.wakes.add(&lock, id);
+            self.wakes.add(&lock, id, identity);
             for (settings, reached) in self.listeners.drain(..) {
                 self.listening.spawn(subscription::run(settings, Arc::clone(&self.wakes), reached));
             }

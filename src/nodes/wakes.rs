@@ -10,7 +10,7 @@ use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
 
 use super::lock::LockId;
-use redleader_core::name::LockName;
+use redleader_core::name::{Identity, LockName};
 
 /// What all listeners share.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub(crate) struct Wakes {
 
 #[derive(Debug, Default)]
 struct State {
-    candidates: BTreeMap<LockName, Vec<LockId>>,
+    candidates: BTreeMap<LockName, Vec<(LockId, Option<Identity>)>>,
     woken: Vec<LockId>,
     listeners: Vec<Arc<Listener>>,
 }
@@ -48,11 +48,11 @@ impl Wakes {
         listener
     }
 
-    pub(crate) fn add(&self, name: &LockName, lock: LockId) {
+    pub(crate) fn add(&self, name: &LockName, lock: LockId, identity: Option<Identity>) {
         let mut state = self.lock();
         // Nearly every lock has one candidate in a process.
         let locks = state.candidates.entry(name.clone()).or_insert_with(|| Vec::with_capacity(1));
-        locks.push(lock);
+        locks.push((lock, identity));
         if locks.len() == 1 {
             state.listeners.iter().for_each(|listener| listener.note(&Change::Add(name.clone())));
         }
@@ -61,7 +61,7 @@ impl Wakes {
     pub(crate) fn remove(&self, name: &LockName, lock: LockId) {
         let mut state = self.lock();
         let Some(locks) = state.candidates.get_mut(name) else { return };
-        locks.retain(|known| *known != lock);
+        locks.retain(|(known, _)| *known != lock);
         if locks.is_empty() {
             state.candidates.remove(name);
             state.listeners.iter().for_each(|listener| listener.note(&Change::Remove(name.clone())));
@@ -71,6 +71,13 @@ impl Wakes {
     /// How many candidates this lock has here.
     pub(crate) fn count(&self, name: &LockName) -> usize {
         self.lock().candidates.get(name).map_or(0, Vec::len)
+    }
+
+    /// The identities of the candidates that listen to this channel here.
+    pub(crate) fn identities(&self, channel: &str) -> Vec<String> {
+        let state = self.lock();
+        let locks = LockName::of_channel(channel).and_then(|name| state.candidates.get(name));
+        locks.into_iter().flatten().filter_map(|(_, identity)| identity.as_ref().map(Identity::to_string)).collect()
     }
 
     /// All locks, for a listener that has a new connection. From here on it is told of changes.
@@ -83,9 +90,9 @@ impl Wakes {
     /// A release was announced on this channel.
     pub(crate) fn wake(&self, channel: &str) {
         let mut state = self.lock();
-        let locks =
-            LockName::of_channel(channel).and_then(|name| state.candidates.get(name)).cloned().unwrap_or_default();
-        state.woken.extend(locks);
+        let State { candidates, woken, .. } = &mut *state;
+        let locks = LockName::of_channel(channel).and_then(|name| candidates.get(name));
+        woken.extend(locks.into_iter().flatten().map(|(lock, _)| *lock));
         drop(state);
         self.client.wake();
     }

@@ -43,9 +43,6 @@ use redleader_core::name::Replica;
 use redleader_core::request::Request;
 use redleader_core::timing::{Short, Timing};
 
-/// Open files besides those of HTTP clients: three connections and a few files for each node, runtimes, logs.
-const OTHER_FILES: u64 = 256;
-
 /// How long after its own time limits an election that hangs is given up.
 const HANG_LIMIT: Duration = Duration::from_secs(2);
 
@@ -127,8 +124,8 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     for warning in warnings {
         warn!(%lock, reason = %warning, "configuration");
     }
-    if let Err(why) = http::raise_open_files(OTHER_FILES) {
-        warn!(reason = %why, "cannot raise the limit of open files: many HTTP clients could leave none for the election");
+    if let Err(why) = http::raise_open_files(http::WANTED_FILES) {
+        warn!(reason = %why, "cannot raise the limit of open files: fewer HTTP clients are served at a time");
     }
     let listeners = Listeners::bind(&config)?;
     let replica = Replica { lock: lock.clone(), identity: identity.clone() };

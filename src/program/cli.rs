@@ -3,6 +3,7 @@
 //! Every value is taken as raw text and parsed in [`crate::program::config`]. clap would echo a value that it rejects,
 //! and the value may be a URL with its password.
 
+mod bare_name;
 mod command;
 mod flags;
 mod environment;

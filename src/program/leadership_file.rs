@@ -3,14 +3,17 @@
 //! Each version is written to a temporary file and renamed, so that a reader sees either the old version or the new
 //! one. A reader compares `validUntilBootMs` with CLOCK_BOOTTIME, so that a file of a process that was killed or hangs
 //! expires on its own. A file that cannot be written leads to a warning, and never to the loss of leadership.
+//!
+//! A file that is mounted by itself can be neither replaced nor removed. It is overwritten in place.
 
 use std::ffi::OsString;
-use std::fs::{self, OpenOptions, Permissions};
-use std::io::{self, Write as _};
+use std::fs::{self, File, OpenOptions, Permissions};
+use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rustix::fs::{Mode, OFlags};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -20,6 +23,7 @@ use crate::clock::BootTimer;
 use crate::driver::watch::Watch;
 use crate::metrics::Metrics;
 use crate::program::http::{Report, Reporter};
+use crate::program::lines::Lines;
 
 /// Everybody may read who leads, as with `/leader`.
 const MODE: u32 = 0o644;
@@ -84,18 +88,20 @@ async fn keep_written(mut writer: Writer, mut stopped: oneshot::Receiver<()>) {
             more = turned => if !more { break },
         }
     }
-    let path = writer.path;
-    // On a thread of its own, as the writes are. Nothing can be done about an error.
-    let _ = tokio::task::spawn_blocking(move || fs::remove_file(path)).await;
+    let path = writer.path.clone();
+    // On a thread of its own, as the writes are.
+    let removed = tokio::task::spawn_blocking(move || fs::remove_file(path)).await;
+    if matches!(removed, Ok(Err(why)) if stays(&why)) {
+        writer.write().await;
+    }
 }
 
 impl Writer {
     async fn write(&mut self) {
         let report = Report::current(&self.reporter, &self.watch);
-        let mut json = serde_json::to_vec(&report).expect("a struct of texts and numbers is always JSON");
-        json.push(b'\n');
+        let json = Lines::json(&report);
         let path = self.path.clone();
-        let written = tokio::task::spawn_blocking(move || replace(&path, &json, report.leading)).await;
+        let written = tokio::task::spawn_blocking(move || replace(&path, json.as_bytes(), report.leading)).await;
         match written.unwrap_or_else(|gone| Err(io::Error::other(gone))) {
             Ok(()) if self.has_failed => {
                 self.has_failed = false;
@@ -121,21 +127,40 @@ fn replace(path: &Path, content: &[u8], is_leading: bool) -> io::Result<()> {
     name.push(format!(".{}", std::process::id()));
     let temporary = path.with_file_name(name);
     let written = write_temporary(&temporary, content).and_then(|()| fs::rename(&temporary, path));
-    if written.is_err() {
-        // The first error says enough.
-        let _ = fs::remove_file(&temporary);
-        if !is_leading {
-            let _ = fs::remove_file(path);
-        }
+    let Err(why) = written else { return Ok(()) };
+    // The first error says enough.
+    let _ = fs::remove_file(&temporary);
+    if stays(&why) && overwrite(path, content).is_ok() {
+        return Ok(());
     }
-    written
+    if !is_leading {
+        let _ = fs::remove_file(path);
+    }
+    Err(why)
+}
+
+/// Whether the error means that the file is a mount point, or that its directory cannot be changed.
+fn stays(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::ResourceBusy | ErrorKind::ReadOnlyFilesystem | ErrorKind::PermissionDenied)
+}
+
+/// The file is never empty, and blanks cover the end of a longer version until it is cut off.
+fn overwrite(path: &Path, content: &[u8]) -> io::Result<()> {
+    /// More than any two versions differ by.
+    const MAX_BLANKS: usize = 64 * 1024;
+    let flags = OFlags::WRONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    let mut file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+    let before = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
+    let blanks = vec![b' '; before.saturating_sub(content.len()).min(MAX_BLANKS)];
+    file.write_all(&[content, &blanks].concat())?;
+    file.set_len(content.len() as u64)
 }
 
 fn write_temporary(path: &Path, content: &[u8]) -> io::Result<()> {
     // An earlier process with the same id may have left a file. And a link that somebody else put there must not be
     // followed.
     match fs::remove_file(path) {
-        Err(why) if why.kind() != io::ErrorKind::NotFound => return Err(why),
+        Err(why) if why.kind() != ErrorKind::NotFound => return Err(why),
         Ok(()) | Err(_) => {}
     }
     let mut file = OpenOptions::new().write(true).create_new(true).mode(MODE).open(path)?;

@@ -15,8 +15,3 @@ pub mod leadership_file;
 pub mod lines;
 pub mod log;
 mod pod_end;
-
-/// Replaces control characters in a text from elsewhere: they could change the terminal or break a line.
-fn printable(text: &str) -> String {
-    text.chars().map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
-}

@@ -6,7 +6,6 @@
 //! On a slow machine these times say little, but an open port still says that the app lives.
 
 use std::io;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tracing::info;
@@ -28,22 +27,20 @@ const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
 
 /// Knows when this replica was asked to drain.
 pub(super) struct PodEnd {
-    drained: Arc<OnceLock<Moment>>,
+    drained: tokio::sync::watch::Receiver<Option<Moment>>,
     watch: Watch,
 }
 
 impl PodEnd {
     /// Must be called inside a tokio runtime.
     pub(super) fn watch(mut watch: Watch) -> Self {
-        let end = Self { drained: Arc::default(), watch: watch.clone() };
-        let at = Arc::clone(&end.drained);
+        let (at, drained) = tokio::sync::watch::channel(None);
+        let end = Self { drained, watch: watch.clone() };
         tokio::spawn(async move {
-            while !watch.leadership().draining {
-                if !watch.changed().await {
-                    return;
-                }
+            while watch.changed().await {
+                // A drain can be taken back.
+                at.send_modify(|at| *at = watch.leadership().draining.then(|| at.unwrap_or_else(clock::now)));
             }
-            at.get_or_init(clock::now);
         });
         end
     }
@@ -51,7 +48,8 @@ impl PodEnd {
     /// To be called on SIGTERM. Waits until an app that may have been killed is gone.
     pub(super) async fn outlive_app(&self, ports: &[u16]) -> io::Result<()> {
         let now = clock::now();
-        if let Some(&drained) = self.drained.get()
+        let drained = *self.drained.borrow();
+        if let Some(drained) = drained
             && now.since(drained) >= PROMPT
             && self.watch.leadership().belief(now).is_some()
         {

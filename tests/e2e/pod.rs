@@ -181,6 +181,6 @@ pub fn signal(pid: u32, signal: Signal) {
 pub fn resign(pid: u32, stand_back: &str) {
     let exe = format!("/proc/{pid}/exe");
     let mut command = Command::new("nsenter");
-    command.args(["-t", &pid.to_string(), "-n", &exe, "resign", "--for", stand_back]);
+    command.args(["-t", &pid.to_string(), "-n", &exe, "resign", "--for", stand_back, "--timeout", "0s"]);
     succeed("resign", command.output().expect("nsenter is there"));
 }

@@ -52,6 +52,17 @@ fn the_demo_shows_an_election_and_leaves_nothing_behind() {
 }
 
 #[test]
+fn mended_the_demo_requires_nothing_and_answers_in_json() {
+    let help = run("demo", demo(&["--help"]), SOON).stdout;
+    assert!(help.contains("--redis") && !help.contains("required"), "{help}");
+    let mut command = Command::new("env");
+    command.arg("PATH=/nowhere").arg(binary()).args(["demo", "-o", "json"]);
+    let said = run("demo", command, SOON).stdout;
+    let lines: Vec<serde_json::Value> = said.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert!(lines[0]["step"] == 0 && lines[1]["well"] == false, "{said}");
+}
+
+#[test]
 fn the_demo_leaves_no_key_on_given_nodes_and_shows_no_secret() {
     let servers = Servers::start(3);
     for server in servers.iter() {

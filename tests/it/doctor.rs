@@ -126,7 +126,7 @@ fn three_healthy_nodes_have_no_findings() {
     assert!(found.text.ends_with("\nNo problems found.\n"), "{}", found.text);
     for part in [
         "lock    job\n",
-        "quorum  2 of 3 nodes; 1 may fail\n",
+        "quorum  3 of 3 Redis nodes can vote, 2 required; 1 may fail\n",
         "lease   ttl 1s x (1 - 10%) = 900ms; work stops 125ms (grace) before its end\n",
         "extend  250ms + 2 x 50ms (node timeout) = 350ms < 900ms - 125ms = 775ms\n",
         "restart quarantine 1.1s >= ttl 1s x (1 + 10%) = 1.1s\n",
@@ -399,7 +399,7 @@ fn c11_an_even_number_of_nodes_and_too_few_are_warned_about() {
     ] {
         let found = Found::on(&urls[..count], &[]);
         let finding = found.assert("warning", problem, &[], words);
-        assert_eq!(finding["remedy"], "use 3 nodes to tolerate 1 failure, 5 to tolerate 2");
+        assert_eq!(finding["remedy"], "use 3 Redis nodes to tolerate 1 failure, 5 to tolerate 2");
     }
     let found = Found::on(&urls[..3], &[]);
     found.assert_none("few-nodes");

@@ -1,9 +1,11 @@
 //! Servers that refuse every client, and what `doctor` reports about them.
 
+use std::process::Command;
 use std::time::Duration;
 
 use crate::doctor::{Found, name, server};
-use crate::support::{Flavour, Server, ServerOptions, eventually};
+use crate::support::{Flavour, Server, ServerOptions, Servers, binary, eventually};
+use crate::surfaces::ask;
 
 const SOON: Duration = Duration::from_secs(10);
 const LOCK: &str = "job";
@@ -99,4 +101,32 @@ fn a_slot_that_migrates_is_refused() {
     let again = nodes[0].cli(&["CLUSTER", "SETSLOT", &slot, "MIGRATING", &to]).text();
     assert_eq!([before, again], ["OK", "OK"]);
     assert_refused(&nodes[0], "moved", "TRYAGAIN", remedy);
+}
+
+#[test]
+fn mended_a_first_look_is_short_and_says_whether_a_quorum_is_left() {
+    let mut servers = Servers::start(3);
+    let urls = servers.urls();
+    servers[0].kill();
+    let text = Found::on(&urls, &["--ttl", "1m"]).text;
+    assert!(text.contains("none of them may fail") && text.ends_with("so the election works.\n"), "{text}");
+    servers[1].kill();
+    let text = Found::on(&urls, &[]).text;
+    assert!(text.contains("too few are left") && text.ends_with("No leader can be elected.\n"), "{text}");
+    let words = ["doctor", "--lock", "job", "--redis", &urls[0], "--output", "json"];
+    assert!(ask(&binary(), &words).stdout.contains(r#""measuredMs":2000"#));
+}
+
+#[test]
+fn a_shell_reads_the_names_in_a_suggested_command_as_they_are() {
+    let server = server(&[]);
+    let name = r#"a';echo$IFS"b"\'`echo`$(echo)"#;
+    server.cli(&["ACL", "SETUSER", name, "on", "nopass"]);
+    let mut doctor = Command::new(binary());
+    doctor.args(["doctor", "--for=0s", "--ttl=1m", "--lock", name, "--redis-username", name, "--redis", &server.url()]);
+    let text = String::from_utf8(doctor.env("REDLEADER_REDIS_PASSWORD", "S3cr3t").output().unwrap().stdout).unwrap();
+    let words = text.split_once("    redis-cli ").unwrap().1.split_once("\n\n").unwrap().0;
+    let read = Command::new("sh").arg("-c").arg(format!("printf '%s ' {words}")).output().unwrap().stdout;
+    let expected = format!("ACL SETUSER {name} ~{} ", name.replace('\\', r"\\"));
+    assert!(read.starts_with(expected.as_bytes()), "{text}");
 }

@@ -1,5 +1,7 @@
 //! All paths of `--listen` and `--control` in each state of a replica, and their limits, with the real binary.
 
+mod surroundings;
+
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::Command;
@@ -85,6 +87,7 @@ fn assert_answers(replica: &Replica, expected: &Expected<'_>) {
         ("POST", "/resign", 404),
         ("POST", "/resign?for=30s", 404),
         ("POST", "/drain", 404),
+        ("POST", "/undrain", 404),
         ("GET", "/drain", 404),
         ("POST", "/readyz", 405),
         ("DELETE", "/leader", 405),
@@ -387,6 +390,7 @@ fn status_and_wait_exit_with_the_code_of_their_result() {
     let said: Json = serde_json::from_str(&line.text).unwrap();
     assert_eq!((&said["for"], &said["met"], &said["holder"]), (&"leader".into(), &true.into(), &"a".into()));
 
+    eventually("every node has the key", SOON, || servers.values("job").iter().all(Option::is_some).then_some(()));
     let well = status(&servers, &replica.control(), &["--output", "json"]);
     assert_eq!(well.code, 0, "{well:?}");
     let said: Json = serde_json::from_str(&well.stdout).unwrap();
@@ -432,7 +436,7 @@ fn resign_and_drain_work_on_each_kind_of_control_socket() {
         let servers = Servers::start(3);
         let replica = options("a", &servers.urls()).args(["--control", &control]).start();
         replica.wait_elected(1, SOON);
-        let resigned = redleader(&["resign", "--for", "1500ms", "--control", &control]);
+        let resigned = redleader(&["resign", "--for", "1500ms", "--timeout", "0s", "--control", &control]);
         assert_eq!(resigned.code, 0, "{resigned:?}");
         assert_eq!(resigned.stdout, "stepping down; not campaigning for 1s 500ms\n");
         let down = replica.wait_for_message("stepped down", 1, SOON).number("boot_ms").unwrap();
@@ -441,10 +445,10 @@ fn resign_and_drain_work_on_each_kind_of_control_socket() {
         let drained = redleader(&["drain", "--control", &control]);
         assert_eq!(drained.code, 0, "{drained:?}");
         assert!(drained.stdout.starts_with("draining: the lock is kept"), "{drained:?}");
-        stays_true("it keeps its leadership", TTL * 2, || replica.leads());
-        assert_eq!(redleader(&["resign", "--control", &control]).code, 0);
+        stays_true("it keeps its leadership", TTL, || replica.leads());
+        assert_eq!(redleader(&["resign", "--timeout", "0s", "--control", &control]).code, 0);
         replica.wait_for_message("stepped down", 2, SOON);
-        stays_true("and does not campaign again", TTL * 2, || !replica.leads());
+        stays_true("and does not campaign again", TTL, || !replica.leads());
         replica.term();
         assert_eq!(replica.wait_exit(SOON), 0);
         let nobody = redleader(&["resign", "--control", &control]);
@@ -470,6 +474,7 @@ fn control_refuses_unknown_paths_and_parameters() {
         ("HEAD", "/leader", "", 200),
         ("GET", "/resign", "", 405),
         ("POST", "/resign?for=soon", "", 400),
+        ("POST", "/resign?for=5M", "", 400),
         ("POST", "/resign?till=30s", "", 400),
         ("POST", "/resign?for=48h", "", 400),
         ("POST", "/drain?now=1", "", 400),
@@ -511,7 +516,7 @@ fn only_the_own_user_and_root_can_use_control_as_root() {
             assert!(refused.stderr.contains(says), "{refused:?}");
         }
         assert_eq!(replica.leader_json()["state"], "leader", "nothing was done");
-        assert_eq!(redleader(&["resign", "--control", control]).code, 0, "root may");
+        assert_eq!(redleader(&["resign", "--timeout", "0s", "--control", control]).code, 0, "root may");
         replica.wait_for_message("stepped down", 1, SOON);
         servers[0].cli(&["FLUSHALL"]);
     }

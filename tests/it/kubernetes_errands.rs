@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use crate::support::{FakeKubernetes, Output, Servers, Weather, pod_path, run};
+use crate::support::{FakeKubernetes, Output, ReplicaOptions, Servers, Weather, pod_path, run};
 
 const SOON: Duration = Duration::from_secs(20);
 const TIMING: [&str; 4] = ["--ttl", "3s", "--node-timeout", "600ms"];
@@ -66,7 +66,7 @@ fn wait_is_over_when_a_ready_pod_of_the_newest_revision_leads_fake() {
         });
     };
 
-    waits("the holder web-2-x is not a pod of deployment/web");
+    waits("the holder web-2-x is not a pod of deployment/web, and the rollout is not complete");
     set(&pod, "/metadata/ownerReferences", controlled_by("ReplicaSet", "web-1"));
     waits("the holder web-2-x is of an older revision of deployment/web");
     set(&deployment, "/spec/paused", json!(true));
@@ -89,6 +89,9 @@ fn wait_is_over_when_a_ready_pod_of_the_newest_revision_leads_fake() {
     let ready = |status: &str, since: &str| json!([{"type": "Ready", "status": status, "message": message, "lastTransitionTime": since}]);
     set(&pod, "/status/conditions", ready("False", "2026-01-01T00:00:00Z"));
     waits(&format!("the holder web-2-x is not Ready: {message}"));
+    let waiting = json!({"waiting": {"reason": "ErrImagePull", "message": "not found"}});
+    set(&pod, "/status/containerStatuses", json!([{"name": "app", "state": waiting}]));
+    waits(&format!("the holder web-2-x is not Ready: {message}; container app: ErrImagePull: not found"));
     // An app in CrashLoopBackOff is Ready for a moment after each start.
     set(&pod, "/status/containerStatuses", json!([{"name": "app", "restartCount": 3}]));
     set(&pod, "/status/conditions", ready("True", "2999-01-01T00:00:00Z"));
@@ -114,6 +117,23 @@ fn wait_is_over_when_a_ready_pod_of_the_newest_revision_leads_fake() {
     assert!(wait("sts/db").stdout.contains("the holder web-2-x is not a pod in namespace team-a"));
     kubernetes.set_weather(Weather::Status(503, None));
     assert!(wait("sts/db").stdout.contains("503"));
+}
+
+#[test]
+#[ignore = "needs a mount namespace: make test"]
+fn mended_wait_accepts_a_leader_elsewhere_but_not_the_key_of_a_dead_one_fake() {
+    let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
+    add_deployment(&kubernetes);
+    kubernetes.edit(&path("deployments", "web"), |web| web["status"]["replicas"] = 1.into());
+    let url = nodes[0].url();
+    let replica = ReplicaOptions::new("job", "far", &[&url]).args(["--ttl", "1s", "--node-timeout", "200ms"]).start();
+    let words = ["wait", "--workload", "deploy/web", "--lock", "job", "--ttl", "1s", "--redis", &url, "--timeout"];
+    let wait = |timeout| errand(&kubernetes, &[&words[..], &[timeout]].concat());
+    let alive = wait("15s");
+    assert!(alive.code == 0 && alive.stdout.starts_with("leader: far"), "{alive:?}");
+    replica.kill9();
+    nodes[0].cli(&["PEXPIRE", "job", "60000"]);
+    assert_eq!(wait("600ms").code, 1);
 }
 
 #[test]

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use crate::support::{Replica, ReplicaOptions, Servers, TempDir, boot_ms, eventually, figure, run, stays_true};
+use crate::support::{
+    Process, Replica, ReplicaOptions, Servers, TempDir, binary, boot_ms, eventually, figure, run, stays_true,
+};
 
 /// The node timeout is long, so that a busy machine does not end a leadership.
 const CALM: [&str; 4] = ["--ttl", "2s", "--node-timeout", "300ms"];
@@ -186,4 +188,22 @@ fn with_a_full_disk_the_leader_keeps_leading_and_a_wrong_file_is_removed_as_root
     });
     a.term();
     assert_eq!(a.wait_exit(SOON), 0);
+}
+
+#[test]
+#[ignore = "needs root: make test"]
+fn mended_a_mounted_file_changes_as_root() {
+    let (nodes, directory) = (Servers::start(1), TempDir::new());
+    let (outside, inside) = (directory.write("outside", &"x".repeat(5000)), directory.write("inside", ""));
+    let script = r#"mount --bind "$1" "$2" &&
+        exec "$0" run --lock job --ttl 1s --listen off --control off --leadership-file "$2" --redis "$3""#;
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", script]).args([&binary(), &outside, &inside]).arg(nodes[0].url());
+    let replica = Process::start("replica", command);
+    eventually("the file says that it leads", SOON, || {
+        serde_json::from_slice::<Json>(&std::fs::read(&outside).ok()?).ok().filter(|file| file["leading"] == true)
+    });
+    replica.signal(rustix::process::Signal::TERM);
+    assert_eq!(replica.wait_exit(SOON), 0);
+    assert_eq!(read(&outside).unwrap()["leading"], false);
 }

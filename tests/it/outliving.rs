@@ -282,7 +282,7 @@ fn c131_a_loss_at_the_moment_of_the_start_hits_nobody_else() {
         if elected > lost {
             let_time_pass("0 to 3 ms after the start", rng.duration(Duration::ZERO, Duration::from_millis(3)));
             let mut resign = Command::new(crate::support::binary());
-            resign.args(["resign", "--for", "0s", "--control", &format!("@c131-{}", std::process::id())]);
+            resign.args(["resign", "--for=0s", "--timeout=0s", "--control", &format!("@c131-{}", std::process::id())]);
             assert_eq!(run("resign", resign, SOON).code, 0);
             lost += 1;
             eventually("it is elected again", SOON, || {

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::support::{Judge, Replica, ReplicaOptions, Servers, binary, boot_ms, eventually, figure};
+use serde_json::Value as Json;
+
+use crate::support::{Judge, Output, Replica, ReplicaOptions, Servers, binary, boot_ms, eventually, figure};
 use crate::surfaces::ask;
 
 /// Less than the 30 s for which a replica stands back.
@@ -16,6 +18,16 @@ fn start<const N: usize>(servers: &Servers, lock: &str) -> [Replica; N] {
         follows(&replica, "r0");
         replica
     })
+}
+
+/// As a person types it: `resign` waits.
+fn typed(replica: &Replica, words: &str) -> Output {
+    let words = format!("{words} --control {}", replica.control());
+    ask(&binary(), &words.split(' ').collect::<Vec<_>>())
+}
+
+fn page(replica: &Replica) -> String {
+    replica.connect().unwrap().request("GET", "/", "Accept: text/html\r\n").unwrap().body
 }
 
 fn follows(replica: &Replica, leader: &str) {
@@ -66,10 +78,63 @@ fn mended_two_replicas_can_resign_in_turn() {
     let replicas: [Replica; 2] = start(&servers, "job");
     for turn in 0..3 {
         let (leader, next) = (&replicas[turn % 2], &replicas[1 - turn % 2]);
-        assert_eq!(leader.command(&["resign"]).code, 0);
-        follows(leader, next.identity());
+        let said = typed(leader, "resign");
+        assert!(said.code == 0 && said.stdout.contains(&format!("\nleader: {}, token ", next.identity())), "{said:?}");
         follows(next, next.identity());
     }
+}
+
+#[test]
+fn mended_resign_knows_its_successor_and_a_drain_can_be_taken_back() {
+    let servers = Servers::start(1);
+    let [leader, standby] = start(&servers, "job");
+    let listen = |count| servers[0].cli(&["CLIENT", "LIST"]).text().matches(" sub=1 ").count() == count;
+    eventually("both listen", SOON, || listen(2).then_some(()));
+    // On a machine that stands still, an answer to the roll call is late and the request is accepted.
+    let refused = eventually("an unknown successor is refused", SOON, || {
+        let said = [&leader, &standby].map(|replica| typed(replica, "resign --to nosuch").stderr);
+        said.into_iter().find(|said| said.contains("no replica named nosuch"))
+    });
+    assert!(refused.ends_with("these are: r0, r1\n"), "{refused}");
+    let (leader, standby) = if leader.leads() { (leader, standby) } else { (standby, leader) };
+
+    let json = |said: &Output| serde_json::from_str::<Json>(&said.stdout).unwrap();
+    assert_eq!(json(&typed(&standby, "drain -o json"))["draining"], true);
+    let late = typed(&leader, "resign --for 1h --timeout 100ms");
+    assert!(late.code == 1 && late.stdout.contains("\nno successor after "), "{late:?}");
+    assert_eq!(typed(&leader, "drain --undo").code, 0);
+    follows(&leader, leader.identity());
+
+    let hand_over = format!("resign --to {} --timeout 9s -o json", standby.identity());
+    let failed = typed(&leader, &hand_over);
+    assert!(failed.code == 1 && failed.stdout.contains("did not take the lock"), "{failed:?}");
+    assert_eq!(json(&typed(&standby, "drain --undo -o json"))["draining"], false);
+    let done = typed(&leader, &format!("{hand_over} --for 1h"));
+    assert!(done.code == 0 && json(&done)["holder"] == standby.identity(), "{done:?}");
+}
+
+/// The other replicas are played by hand, since no real one can be made to lead just between two looks.
+#[test]
+fn mended_the_last_changes_have_each_leadership_once() {
+    let servers = Servers::start(1);
+    let [leader, standby] = start(&servers, "job");
+    // As a release that another node announces late.
+    eventually("the standby has taken the lock for free", SOON, || {
+        servers[0].cli(&["PUBLISH", "redleader:job", "1"]);
+        standby.logged("nobody holds").pop()
+    });
+    assert_eq!(standby.command(&["drain"]).code, 0);
+    let token = leader.wait_elected(1, SOON).number("token").unwrap();
+    standby.wait_for_message("holder changed", 2, SOON);
+    assert_eq!(page(&standby).matches(&format!("r0 holds the lock (token {token})")).count(), 1);
+
+    leader.term();
+    leader.wait_exit(SOON);
+    let next = (leader.logged("elected").pop().unwrap().number("token").unwrap() + 1000).to_string();
+    servers[0].cli(&["HSET", "{job}:redleader", "token", &next, "over", &next]);
+    servers[0].cli(&["PUBLISH", "redleader:job", &next]);
+    let short = format!("another replica led for a short time (token {next})");
+    eventually(&short, SOON, || page(&standby).contains(&short).then_some(()));
 }
 
 #[test]
@@ -81,8 +146,7 @@ fn mended_every_page_of_a_replica_says_for_how_long_it_stands_back() {
     for path in ["/readyz", "/healthz", "/leader"] {
         eventually(path, SOON, || says(&replica.get(path).unwrap().body).then_some(()));
     }
-    let page = replica.connect().unwrap().request("GET", "/", "Accept: text/html\r\n").unwrap();
-    assert!(says(&page.body), "{}", page.body);
+    assert!(says(&page(&replica)));
     let urls = servers.urls().join(",");
     let waited = ask(&binary(), &["wait", "--lock", "job", "--redis", &urls, "--ttl", "3s", "--timeout", "1ms"]);
     assert!(waited.stdout.contains("no replica takes it"), "{waited:?}");

@@ -49,6 +49,7 @@ pub fn flags(binary: &Path, command: &str) -> BTreeMap<String, (String, String)>
     let mut texts: BTreeMap<String, String> = BTreeMap::new();
     let mut current = None;
     for line in help.lines() {
+        let line = line.replace("  -o, --", "      --");
         let word = line.trim_start().split([' ', '[']).next().unwrap_or_default();
         if line.starts_with("      --") {
             current = Some(word.to_owned());
@@ -131,7 +132,9 @@ const RUN: [(&str, &str); 8] = [
     ("--log-format", "auto"),
 ];
 
-const WAIT: [(&str, &str); 2] = [("--workload", ""), ("--output", "text")];
+const OUTPUT: (&str, &str) = ("--output", "text");
+
+const WAIT: [(&str, &str); 2] = [("--workload", ""), OUTPUT];
 
 const APP: [(&str, &str); 6] = [
     ("--app-ready", ""),
@@ -177,7 +180,7 @@ fn flags_variables_and_defaults() {
                 &RUN[..2],
                 &KUBERNETES,
                 &PRIORITY,
-                &[("--next", ""), ("--for", "30s"), ("--output", "text")],
+                &[("--next", ""), ("--for", "2s"), ("--output", "text")],
             ]),
             &["--next", "--for", "--output"],
         ),
@@ -188,13 +191,17 @@ fn flags_variables_and_defaults() {
         ),
         (
             "label-leader",
-            of(&[&KUBERNETES[8..], &[("--selector", ""), ("--timeout", "30s")]]),
-            &["--selector", "--timeout"],
+            of(&[&KUBERNETES[8..], &[("--selector", ""), ("--timeout", "30s"), OUTPUT]]),
+            &["--selector", "--timeout", "--output"],
         ),
-        ("resign", of(&[&ENDPOINTS, &[("--for", ""), ("--to", "")]]), &["--for", "--to"]),
-        ("drain", of(&[&ENDPOINTS]), &[]),
-        ("demo", of(&[&NODES[1..], &[("--ttl", "2s")]]), &["--ttl"]),
-        ("install", of(&[]), &[]),
+        (
+            "resign",
+            of(&[&ENDPOINTS, &[("--for", ""), ("--to", ""), ("--timeout", ""), OUTPUT]]),
+            &["--for", "--to", "--timeout", "--output"],
+        ),
+        ("drain", of(&[&ENDPOINTS, &[("--undo", ""), OUTPUT]]), &["--undo", "--output"]),
+        ("demo", of(&[&NODES[1..], &[("--ttl", "2s"), OUTPUT]]), &["--ttl", "--output"]),
+        ("install", vec![OUTPUT], &["--output"]),
         ("completions", of(&[]), &[]),
     ] {
         let mut found = flags(&binary(), command);

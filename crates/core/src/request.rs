@@ -39,6 +39,10 @@ pub enum Request {
     Idle(bool),
     /// Stop campaigning, and keep a lock that is held.
     Drain,
+    /// Campaign again after [`Request::Drain`], or before the time of a [`Request::Resign`] is over.
+    Undrain,
+    /// Look at the lock now, because a person waits for the next leader. Only a replica that stands back does.
+    Look,
     /// The app's health.
     Health(bool),
     /// Step down in order, clean up, and end.

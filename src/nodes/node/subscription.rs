@@ -2,6 +2,11 @@
 //!
 //! Wake-ups only save time: a standby that misses one looks again anyway. So a failure here does not count as the
 //! node's, and a message only causes a look at all nodes, or an attempt.
+//!
+//! The channel also carries roll calls: to `call NUMBER`, each process answers `here NUMBER` and its identities.
+
+#[cfg(feature = "program")]
+pub(crate) mod roll_call;
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -81,10 +86,17 @@ async fn listen(
     loop {
         tokio::select! {
             heard = tokio::time::timeout(channels.silent_until.since(clock::now()), channels.next()) => match heard {
-                Ok(Ok(Some([channel, message]))) => match databases(&message) {
-                    Some(databases) => warn_of_databases(settings, &channel, databases),
-                    None => wakes.wake(&channel),
-                },
+                Ok(Ok(Some([channel, message]))) => {
+                    if let Some(databases) = databases(&message) {
+                        warn_of_databases(settings, &channel, databases);
+                    } else if let Some(Ok(call)) = message.strip_prefix("call ").map(str::parse::<u64>) {
+                        let answer = format!("here {call} {}", wakes.identities(&channel).join(" "));
+                        // The caller counts the answers, and concludes nothing if one is missing.
+                        let _ = Box::pin(publish(settings, place, &channel, &answer)).await;
+                    } else if !message.starts_with("here ") {
+                        wakes.wake(&channel);
+                    }
+                }
                 Ok(Ok(None)) => {}
                 Ok(Err(failure)) => return Err(failure),
                 Err(_) if channels.owed > 0 => return Err(Failure::new(Kind::Timeout, "SUBSCRIBE has no answer")),
@@ -112,6 +124,18 @@ async fn listen(
             }
         }
     }
+}
+
+/// Publishes over a new connection, since one that listens cannot. Returns how many connections got the message.
+async fn publish(settings: &NodeSettings, place: &Reached, channel: &str, message: &str) -> Option<usize> {
+    let Channels { mut line, patience, .. } = Channels::open(settings, place).await.ok()?;
+    let words = redis::cmd("PUBLISH").arg(channel).arg(message).get_packed_command();
+    let exchange = async {
+        line.wire.write_all(&words).await.and(line.wire.flush().await).ok()?;
+        let Value::Int(receivers) = poll_fn(|cx| line.poll_value(cx)).await.ok()? else { return None };
+        usize::try_from(receivers).ok()
+    };
+    tokio::time::timeout(patience, exchange).await.ok()?
 }
 
 /// The two databases in a message of `script/databases.lua`.

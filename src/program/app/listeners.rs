@@ -2,10 +2,13 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr};
+use std::sync::Arc;
 
+use axum::Extension;
 use tokio::sync::watch;
 use tracing::warn;
 
+use crate::nodes::node::NodeSettings;
 use crate::program::config::{Config, Listen, default_control};
 use crate::program::http::{self, BindError, ControlAddress, Endpoints, Listener};
 
@@ -13,6 +16,8 @@ use crate::program::http::{self, BindError, ControlAddress, Endpoints, Listener}
 pub(super) struct Listeners {
     public: Option<Listener>,
     control: Option<Listener>,
+    /// Where control asks which replicas there are.
+    nodes: Arc<[NodeSettings]>,
     /// The URL of `--listen` for processes on this machine.
     pub(super) url: Option<String>,
     /// Where control listens.
@@ -49,7 +54,13 @@ impl Listeners {
         let control = control_address.as_ref().map(http::bind_control).transpose();
         let control = do_without(control, config.is_control_default)?;
         let control_address = control_address.filter(|_| control.is_some());
-        Ok(Self { public, control, url: address.map(|address| format!("http://{address}")), control_address })
+        Ok(Self {
+            public,
+            control,
+            nodes: config.nodes.as_slice().into(),
+            url: address.map(|address| format!("http://{address}")),
+            control_address,
+        })
     }
 
     pub(super) fn serve(
@@ -62,11 +73,18 @@ impl Listeners {
             // The sender is dropped only when the process ends.
             let _ = stopped.wait_for(|stopped| *stopped).await;
         };
+        let (public, control) = http::shares();
         if let Some(listener) = self.public {
-            serving.spawn(http::serve(listener, http::public(endpoints.clone()), until(stopped.clone())));
+            serving.spawn(http::serve_at_most(
+                public,
+                listener,
+                http::public(endpoints.clone()),
+                until(stopped.clone()),
+            ));
         }
         if let Some(listener) = self.control {
-            serving.spawn(http::serve(listener, http::control(endpoints.clone()), until(stopped.clone())));
+            let router = http::control(endpoints.clone()).layer(Extension(self.nodes));
+            serving.spawn(http::serve_at_most(control, listener, router, until(stopped.clone())));
         }
         serving
     }

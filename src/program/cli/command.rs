@@ -31,31 +31,31 @@ pub enum Command {
     /// Every flag can also be set in the environment, under the name shown with it.
     #[command(after_help = exit_codes_of_run())]
     Run(Box<RunArgs>),
-    /// Show who leads and the state of each node.
+    /// Show who leads and the state of each Redis node.
     ///
-    /// Reads from the nodes, and from the local replica if there is one; writes nothing.
-    /// Exits with 0 only if a leader holds a quorum and every node is healthy, else with 1.
-    #[command(after_help = exit_codes())]
+    /// Reads from the Redis nodes, and from the local replica if there is one; writes nothing.
+    /// Exits with 0 only if a leader holds a quorum and every Redis node is healthy, else with 1.
+    #[command(after_help = exit_codes(), override_usage = usage_with_lock("status"))]
     Status(Box<StatusArgs>),
-    /// Check the nodes, and report each problem, its effect and its fix.
+    /// Check the Redis nodes, and report each problem, its effect and its fix.
     ///
-    /// Checks everything that a lock depends on, and measures the nodes' clocks; writes nothing.
-    /// Exits with 0 if there is no problem, with 1 if there are only warnings, and with 64 if the nodes are not usable.
-    #[command(after_help = exit_codes())]
+    /// Checks everything that a lock depends on, and measures their clocks; writes nothing.
+    /// Exits with 0 if there is no problem, with 1 if there are only warnings, and with 64 if there is an error.
+    #[command(after_help = exit_codes(), override_usage = usage_with_lock("doctor"))]
     Doctor(Box<DoctorArgs>),
-    /// Wait until there is a leader, or until a quorum of nodes answers.
+    /// Wait until there is a leader, or until a quorum of Redis nodes answers.
     ///
     /// For init containers, hooks and scripts: exits with 0 on success, and with 1 after --timeout.
-    #[command(after_help = exit_codes())]
+    #[command(after_help = exit_codes(), override_usage = usage_with_lock("wait"))]
     Wait(Box<WaitArgs>),
     /// Label the one Ready pod of a release as the leader, before the release changes to mode `label`.
     ///
     /// For a release in which only the leader is Ready: its pods have no label yet by which a Service can select the leader.
     /// Asks the Kubernetes API with this pod's own token. Exits with 0 if there is nothing to do.
     LabelLeader(LabelLeaderArgs),
-    /// Ask the local replica to step down, and to let another one lead.
+    /// Ask the local replica to step down, and show who leads next.
     ///
-    /// A standby refuses.
+    /// Exits with 0 if the replica steps down, and with 64 if it is a standby or --to names no running replica.
     Resign(ResignArgs),
     /// Stop the local replica from campaigning; it keeps a lock that it holds until it exits.
     Drain(DrainArgs),
@@ -63,9 +63,9 @@ pub enum Command {
     Install(InstallArgs),
     /// Print shell completions, or the manual page.
     Completions(CompletionsArgs),
-    /// Demonstrate on real nodes how a leader is elected, replaced and lost, in under a minute.
+    /// Demonstrate on real Redis nodes how a leader is elected, replaced and lost, in under a minute.
     ///
-    /// Without --redis it starts three nodes itself, and needs redis-server or valkey-server on the PATH.
+    /// Without --redis it starts three Redis nodes itself, and needs redis-server or valkey-server on the PATH.
     #[command(after_help = exit_codes())]
     Demo(DemoArgs),
     /// Run PROGRAM as its guardian, for the wrapper that is connected to the standard input.
@@ -80,6 +80,10 @@ pub enum Command {
 pub const GUARD: &str = "guard";
 /// The hidden command that makes a process die with its parent.
 pub const DIE_WITH_PARENT: &str = "tied";
+
+fn usage_with_lock(command: &str) -> String {
+    format!("redleader {command} [LOCK] [OPTIONS]")
+}
 
 fn exit_codes() -> String {
     use ExitCode::{Degraded, Failed, Refused, Success};
@@ -136,6 +140,7 @@ pub struct RunArgs {
 /// Arguments of `status`.
 #[derive(Args)]
 #[command(mut_args = hide_flags_of_run)]
+#[command(mut_args = describe_for_clients)]
 pub struct StatusArgs {
     /// The lock.
     #[command(flatten)]
@@ -179,13 +184,13 @@ pub struct DoctorArgs {
     /// Who should lead.
     #[command(flatten)]
     pub priority: PriorityArgs,
-    /// A planned list of nodes: check whether replicas that use it can run beside replicas that use --redis.
+    /// A planned list of Redis nodes: check whether replicas that use it can run beside replicas that use --redis.
     ///
     /// The nodes of the planned list are not contacted; to check them, name them in --redis.
-    #[arg(long, value_name = "URL[,URL]")]
+    #[arg(long, value_name = "URL[,URL]", help_heading = None)]
     pub next: Vec<String>,
-    /// How long to measure the nodes' clocks: rates are accurate from 30s on; 0s for a quick check.
-    #[arg(long = "for", value_name = "DURATION", default_value = "30s", allow_hyphen_values = true)]
+    /// How long to measure the Redis nodes' clocks: 30s for precise rates over a slow network, 0s for no rates.
+    #[arg(long = "for", value_name = "DURATION", default_value = "2s", allow_hyphen_values = true, help_heading = None)]
     pub measure: String,
     /// The output format.
     #[command(flatten)]
@@ -205,16 +210,17 @@ pub struct WaitArgs {
     /// The durations and limits of the election.
     #[command(flatten)]
     pub timing: TimingArgs,
-    /// What to wait for: leader (a replica holds a quorum of the nodes) or quorum (a quorum of the nodes answers).
-    #[arg(long = "for", value_name = "WHAT", default_value = "leader")]
+    /// What to wait for: leader (a replica holds the lock) or quorum (a quorum of the Redis nodes answers).
+    #[arg(long = "for", value_name = "WHAT", default_value = "leader", help_heading = None)]
     pub what: String,
     /// How long to wait at most.
-    #[arg(long, value_name = "DURATION", default_value = "60s", allow_hyphen_values = true)]
+    #[arg(long, value_name = "DURATION", default_value = "60s", allow_hyphen_values = true, help_heading = None)]
     pub timeout: String,
     /// Wait until the leader is a Ready pod of the newest revision of this workload: deployment/NAME or statefulset/NAME.
     ///
-    /// The leader's identity has to be its pod's name. Asks the Kubernetes API with this pod's own token.
-    #[arg(long, value_name = "KIND/NAME")]
+    /// The leader's identity has to be its pod's name. A leader elsewhere, such as in another cluster, counts once all
+    /// pods of the workload are of its newest revision. Asks the Kubernetes API with this pod's own token.
+    #[arg(long, value_name = "KIND/NAME", help_heading = None)]
     pub workload: Option<String>,
     /// The way to the API server.
     #[command(flatten)]
@@ -236,10 +242,14 @@ pub struct LabelLeaderArgs {
     /// The way to the API server.
     #[command(flatten)]
     pub api: ApiArgs,
+    /// The output format.
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 /// Arguments of `resign`.
 #[derive(Args)]
+#[command(mut_args = describe_for_clients)]
 pub struct ResignArgs {
     /// Do not campaign for this long, even if no other replica leads. Without it, the replica leads again if no other
     /// one does.
@@ -248,17 +258,34 @@ pub struct ResignArgs {
     /// The identity of the replica that should lead next; if it has not taken the lock after 500ms, any other may.
     #[arg(long, value_name = "ID")]
     pub to: Option<String>,
+    /// Wait this long for the successor, and exit with 1 if there is none, or another than --to; 0s does not wait.
+    /// Without it, wait for 15s at most, and exit with 0 whoever leads.
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true)]
+    pub timeout: Option<String>,
+    /// Whether a wrapped program or a hook runs the command.
+    #[arg(skip)]
+    pub is_wrapped: bool,
     /// Where the local replica listens.
     #[command(flatten)]
     pub endpoints: EndpointArgs,
+    /// The output format.
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 /// Arguments of `drain`.
 #[derive(Args)]
+#[command(mut_args = describe_for_clients)]
 pub struct DrainArgs {
+    /// Let the replica campaign again, after `drain` or `resign --for`.
+    #[arg(long)]
+    pub undo: bool,
     /// Where the local replica listens.
     #[command(flatten)]
     pub endpoints: EndpointArgs,
+    /// The output format.
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 /// Arguments of `install`.
@@ -267,6 +294,9 @@ pub struct InstallArgs {
     /// The directory: the copy is DIR/redleader, and replaces an existing file.
     #[arg(value_name = "DIR")]
     pub directory: std::path::PathBuf,
+    /// The output format.
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 /// Arguments of `completions`.
@@ -279,16 +309,20 @@ pub struct CompletionsArgs {
 
 /// Arguments of `demo`.
 #[derive(Args)]
+#[command(mut_args = describe_for_demo)]
 pub struct DemoArgs {
     /// The nodes, if the demo should not start its own.
     #[command(flatten)]
     pub redis: RedisArgs,
     /// The ttl of the demo's lock, which is how long a crashed leader blocks its successor.
-    #[arg(long, value_name = "DURATION", default_value = "2s", allow_hyphen_values = true)]
+    #[arg(long, value_name = "DURATION", default_value = "2s", allow_hyphen_values = true, help_heading = None)]
     pub ttl: String,
     /// Whether NO_COLOR is set, or the terminal can only print lines.
     #[arg(skip)]
     pub plain: bool,
+    /// The output format.
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 /// Arguments of the hidden command [`GUARD`].
@@ -334,6 +368,23 @@ fn hide_flags_that_doctor_ignores(arg: clap::Arg) -> clap::Arg {
     let ignored = ["max_failed_extends", "handover_delay", "stop_timeout"];
     let hide = ignored.contains(&arg.get_id().as_str());
     if hide { arg.hide(true) } else { arg }
+}
+
+/// These commands connect to the addresses that `run` listens on.
+fn describe_for_clients(arg: clap::Arg) -> clap::Arg {
+    match arg.get_id().as_str() {
+        "listen" => arg.help("The local replica's --listen, from which its control address follows"),
+        "control" => arg.help(
+            "The local replica's control address: @NAME, unix:PATH or 127.0.0.1:PORT \
+             (default: @redleader-PORT, the port of --listen)",
+        ),
+        _ => arg,
+    }
+}
+
+fn describe_for_demo(arg: clap::Arg) -> clap::Arg {
+    let help = "The URLs of your own Redis nodes, separated by commas; without any, the demo starts three";
+    if arg.get_id() == "redis" { arg.help(help).long_help(None) } else { arg }
 }
 
 #[cfg(test)]

@@ -16,22 +16,23 @@ pub const OWN_CONTROL_VARIABLE: &str = "REDLEADER_OWN_CONTROL";
 #[derive(Args)]
 #[command(next_help_heading = "Lock")]
 pub struct LockArgs {
-    /// The lock's name, which is also its key on the nodes: 1 to 512 bytes, no control characters (required).
+    /// The lock's name, which is also its key on the Redis nodes: 1 to 512 bytes, no control characters (required).
     #[arg(long, value_name = "NAME", env = "REDLEADER_LOCK", hide_env_values = true)]
     pub lock: Option<String>,
 }
 
 /// The nodes, and the credentials for them.
 #[derive(Args)]
-#[command(next_help_heading = "Nodes")]
+#[command(next_help_heading = "Redis nodes")]
 pub struct RedisArgs {
-    /// The nodes' URLs: redis://, rediss:// (TLS) or unix://, separated by commas (required, here or in --redis-file).
+    /// The Redis nodes' URLs: redis://, rediss:// (TLS) or unix://, separated by commas (required, here or in --redis-file).
     ///
+    /// valkey:// and valkeys:// mean the same as redis:// and rediss://.
     /// Write a comma within a URL as %2C. Passwords are not accepted on the command line, which every process can read:
     /// set them in the environment, in --redis-file or in --redis-password-file.
     #[arg(long, value_name = "URL[,URL]", env = "REDLEADER_REDIS", hide_env_values = true)]
     pub redis: Vec<String>,
-    /// A file with more nodes, one URL per line; blank lines and # comments are skipped.
+    /// A file with more Redis nodes, one URL per line; blank lines and # comments are skipped.
     #[arg(long, value_name = "PATH", env = "REDLEADER_REDIS_FILE", hide_env_values = true)]
     pub redis_file: Option<String>,
     /// The user name for URLs without one.
@@ -82,7 +83,7 @@ pub struct TimingArgs {
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_RENEW_EVERY", hide_env_values = true, allow_hyphen_values = true)]
     pub renew_every: Option<String>,
-    /// How long to wait for a node's reply (default: ttl/20).
+    /// How long to wait for a Redis node's reply (default: ttl/20).
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_NODE_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
     pub node_timeout: Option<String>,
@@ -90,11 +91,11 @@ pub struct TimingArgs {
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_GRACE", hide_env_values = true, allow_hyphen_values = true)]
     pub grace: Option<String>,
-    /// How long a node has no vote after it restarts or first sees the lock (default: ttl x (1 + clock margin)).
+    /// How long a Redis node has no vote after it restarts or first sees the lock (default: ttl x (1 + clock margin)).
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_QUARANTINE", hide_env_values = true, allow_hyphen_values = true)]
     pub quarantine: Option<String>,
-    /// How long connecting to a node may take, from DNS look-up to AUTH (default: 1s or ttl/4, the longer).
+    /// How long connecting to a Redis node may take, from DNS look-up to AUTH (default: 1s or ttl/4, the longer).
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_CONNECT_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
     pub connect_timeout: Option<String>,
@@ -320,8 +321,9 @@ pub struct LogArgs {
 
 /// The output format of a command.
 #[derive(Args)]
+#[command(next_help_heading = "Output")]
 pub struct OutputArgs {
     /// The output format: text, json.
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     pub output: String,
 }

@@ -9,8 +9,8 @@ use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
 
 use super::command::{Cli, Command};
 use super::flags::{EndpointArgs, OWN_CONTROL_VARIABLE, PASSWORD_VARIABLE, POD_VARIABLES, PodArgs};
-use super::misspelt;
 use super::refusal::{self, Stop};
+use super::{bare_name, misspelt};
 
 /// Plants the bug that REDLEADER_PLANT names, in a build that has them.
 #[cfg(redleader_planted)]
@@ -32,7 +32,7 @@ pub fn parse() -> Result<Cli, Stop> {
 }
 
 pub(crate) fn parse_from(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Stop> {
-    let arguments: Vec<OsString> = arguments.into_iter().collect();
+    let arguments = bare_name::with_flag(arguments.into_iter().collect());
     let matches = Cli::command().try_get_matches_from(&arguments).map_err(|error| refusal::stop(error, &arguments))?;
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| refusal::stop(error, &arguments))?;
     if let Some((_, matches)) = matches.subcommand() {
@@ -74,7 +74,10 @@ fn read_other_variables(command: &mut Command, matches: &ArgMatches) {
             args.plain = is_set("NO_COLOR").is_some() || is_set("TERM").is_some_and(|terminal| terminal == "dumb");
             &mut args.redis
         }
-        Command::Resign(args) => return read_own_control(&mut args.endpoints, matches),
+        Command::Resign(args) => {
+            args.is_wrapped = std::env::var_os(OWN_CONTROL_VARIABLE).is_some();
+            return read_own_control(&mut args.endpoints, matches);
+        }
         Command::Drain(args) => return read_own_control(&mut args.endpoints, matches),
         Command::LabelLeader(_) => return,
         Command::Install(_) | Command::Completions(_) | Command::Guard(_) | Command::Tied(_) => return,
@@ -138,7 +141,7 @@ mod tests {
 
     #[test]
     fn help_shows_the_defaults_and_only_flags_with_an_effect() {
-        let help = parse_words("run --help").err().unwrap().text;
+        let help = parse_words("run --help").err().unwrap().text.split_whitespace().collect::<Vec<_>>().join(" ");
         for default in ["8s", "10%", "ttl/4", "ttl/20", "ttl/8", "1s or ttl/4", "10s", ":9797", "info", "auto"] {
             assert!(help.contains(&format!("default: {default}")), "{default} in {help}");
         }

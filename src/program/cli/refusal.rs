@@ -65,6 +65,9 @@ fn position_of_unknown(arguments: &[OsString]) -> String {
 /// What the user may have meant by an unexpected argument.
 fn hint(arguments: &[OsString], at: usize) -> String {
     let given = arguments[at].to_string_lossy();
+    if given.starts_with("-----") {
+        return "; it is PEM text, not a path: save it in a file, and name that file".to_owned();
+    }
     if given.starts_with('-') {
         return String::new();
     }
@@ -75,15 +78,22 @@ fn hint(arguments: &[OsString], at: usize) -> String {
     let takes_equals = |arg: &&clap::Arg| arg.is_require_equals_set() && before.is_some() && arg.get_long() == before;
     let subcommand = subcommand(arguments);
     let switch = subcommand.get_arguments().find(takes_equals).and_then(clap::Arg::get_long);
-    let program = (subcommand.get_name() == "run").then_some("if it is the program to run, put `--` before it");
-    match (switch, program) {
+    let guess = match subcommand.get_name() {
+        "run" => Some("if it is the program to run, put `--` before it"),
+        "status" | "doctor" => Some("if it is the lock's name, put --lock before it"),
+        "wait" => Some("it needs its flag: --lock, --for, --timeout or --workload"),
+        "resign" => Some("resign acts on the local replica, and --to names its successor"),
+        "drain" => Some("drain acts on the local replica, and --undo takes it back"),
+        _ => None,
+    };
+    match (switch, guess) {
         // These values are no secrets.
         (Some(flag), _) if ["on", "off", "true", "false"].contains(&given.as_ref()) => {
             format!("; write it with a `=`: --{flag}={given}")
         }
         (Some(flag), None) => format!("; a value of --{flag} needs a `=`: --{flag}=on"),
-        (Some(flag), Some(program)) => format!("; a value of --{flag} needs a `=`: --{flag}=on; {program}"),
-        (None, Some(program)) => format!("; {program}"),
+        (Some(flag), Some(guess)) => format!("; a value of --{flag} needs a `=`: --{flag}=on; {guess}"),
+        (None, Some(guess)) => format!("; {guess}"),
         (None, None) => String::new(),
     }
 }
@@ -184,10 +194,11 @@ mod tests {
             ("status --allow-unseen-failover on", "write it with a `=`: --allow-unseen-failover=on\n"),
             ("status --allow-unseen-failover yes", "a value of --allow-unseen-failover needs a `=`"),
             ("run --kube-label S3cr3t", program),
+            ("run --redis-ca-file -----BEGIN_S3cr3t", "it is PEM text"),
             ("run --lock l S3cr3t", program),
             ("run \u{2014}lock l", "it begins with a dash character"),
             ("status \u{2013}-lock=S3cr3t", "it begins with a dash character"),
-            ("status S3cr3t", "argument 2 after `redleader`\n"),
+            ("status redis://:S3cr3t@h", "argument 2 after `redleader`; if it is the lock's name, put --lock"),
         ] {
             let text = refused(words).text;
             assert!(text.contains(hint) && !text.contains(SECRET), "{words}: {text}");

@@ -7,6 +7,7 @@ use crate::program::cli::Cli;
 use crate::program::command::CommandOutput;
 use crate::program::config::{Completion, CompletionsConfig};
 use crate::program::exit::ExitCode;
+use crate::program::lines::Lines;
 
 /// Prints the script for a shell, or the manual page.
 #[must_use]
@@ -19,7 +20,7 @@ pub fn completions(config: &CompletionsConfig) -> CommandOutput {
     };
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "redleader", &mut script);
-    CommandOutput::result(ExitCode::Success, String::from_utf8_lossy(&script))
+    CommandOutput::result(ExitCode::Success, Lines::built_in(&String::from_utf8_lossy(&script)))
 }
 
 /// One page for all commands, so that there is one file to install.
@@ -46,7 +47,7 @@ fn manual() -> CommandOutput {
         }
     }
     match written {
-        Ok(()) => CommandOutput::result(ExitCode::Success, text),
+        Ok(()) => CommandOutput::result(ExitCode::Success, Lines::built_in(&text)),
         Err(why) => CommandOutput::error(ExitCode::Failed, format!("cannot write the manual page: {why}")),
     }
 }

@@ -1,4 +1,4 @@
-//! Talks to the local replica over its control address: `resign`, `drain`, and its report.
+//! Talks to the local replica over its control address.
 
 use std::error::Error as _;
 use std::io;
@@ -9,18 +9,18 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 
 use crate::program::command::CommandOutput;
-use crate::program::config::{DrainConfig, ResignConfig};
 use crate::program::exit::ExitCode;
 use crate::program::http::ControlAddress;
 use crate::program::http_client::{self, ClientError, Method};
-use crate::program::printable;
 
 /// Why the local replica did not do what it was asked.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ControlError {
     /// No connection.
-    #[error("cannot connect to a replica at {at}: is it running in this pod? (--control): {why}")]
+    #[error(
+        "cannot connect to a replica at {at}: {why}; run this command in its pod or on its machine, with its --listen or --control"
+    )]
     Connect {
         /// The control address.
         at: ControlAddress,
@@ -68,21 +68,10 @@ const LIMIT: Duration = Duration::from_secs(5);
 /// Far more than `/leader` with the largest list of nodes.
 const MAX_ANSWER_BYTES: usize = 256 * 1024;
 
-/// Asks the local replica to step down.
-pub async fn resign(config: ResignConfig) -> CommandOutput {
-    let ResignConfig { control, stand_back, to } = config;
-    let time = stand_back.map(|time| format!("for={}ms", time.as_millis()));
-    // An identity has no letter that would mean something else in a query.
-    let to = to.map(|to| format!("to={to}"));
-    let query = time.into_iter().chain(to).collect::<Vec<_>>().join("&");
-    let answer = ask(&control, Method::POST, &format!("/resign?{query}")).await;
-    output(answer, "asked the replica to resign")
-}
-
-/// Asks the local replica not to campaign.
-pub async fn drain(config: DrainConfig) -> CommandOutput {
-    let DrainConfig { control } = config;
-    output(ask(&control, Method::POST, "/drain").await, "asked the replica to drain")
+impl From<ControlError> for CommandOutput {
+    fn from(error: ControlError) -> Self {
+        Self::error(ExitCode::Refused, error.to_string())
+    }
 }
 
 /// The local replica's report: the JSON of `GET /leader`.
@@ -94,13 +83,9 @@ pub async fn leader(control: &ControlAddress) -> Result<serde_json::Value, Contr
     serde_json::from_str(&body).map_err(|_| ControlError::NotRedleader { at: control.clone() })
 }
 
-/// The replica's own words, or `default` if it sent none.
-fn output(answer: Result<String, ControlError>, default: &str) -> CommandOutput {
-    match answer {
-        Ok(body) if body.trim().is_empty() => CommandOutput::result(ExitCode::Success, default),
-        Ok(body) => CommandOutput::result(ExitCode::Success, body.trim_end()),
-        Err(error) => CommandOutput::error(ExitCode::Refused, error.to_string()),
-    }
+/// Asks the local replica to do something, and returns what it says.
+pub(super) async fn post(control: &ControlAddress, path: &str) -> Result<String, ControlError> {
+    Ok(ask(control, Method::POST, path).await?.trim_end().to_owned())
 }
 
 async fn ask(control: &ControlAddress, method: Method, path: &str) -> Result<String, ControlError> {
@@ -147,9 +132,9 @@ pub async fn exchange(
     })?;
     let body = std::str::from_utf8(&answer.body).map_err(|_| ControlError::NotRedleader { at: at() })?;
     if answer.status.is_success() {
-        return Ok(body.split('\n').map(printable).collect::<Vec<_>>().join("\n"));
+        return Ok(body.to_owned());
     }
-    let body = printable(body.lines().next().unwrap_or_default());
+    let body = body.lines().next().unwrap_or_default().to_owned();
     Err(ControlError::Refused { at: at(), status: answer.status.as_u16(), body })
 }
 
@@ -190,12 +175,7 @@ mod tests {
     async fn an_error_says_whether_there_is_no_replica_or_another_server() {
         let nobody = ControlAddress::Abstract("redleader-nobody".to_owned());
         let error = leader(&nobody).await.unwrap_err().to_string();
-        assert!(
-            error.starts_with(
-                "cannot connect to a replica at @redleader-nobody: is it running in this pod? (--control)"
-            ),
-            "{error}"
-        );
+        assert!(error.starts_with("cannot connect to a replica at @redleader-nobody: Connection refused"), "{error}");
 
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let at = ControlAddress::Loopback(listener.local_addr().unwrap());

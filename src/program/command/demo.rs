@@ -13,11 +13,13 @@ mod logs;
 mod screen;
 mod error;
 
+use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::program::command::CommandOutput;
-use crate::program::config::DemoConfig;
+use crate::program::config::{DemoConfig, Output};
 use crate::program::exit::ExitCode;
+use crate::program::lines::Lines;
 
 use error::DemoError;
 use processes::Processes;
@@ -26,10 +28,10 @@ use screen::Screen;
 
 /// Runs the demo. The exit code is 1 if a part of it failed.
 pub async fn demo(config: DemoConfig) -> CommandOutput {
-    let mut screen = Screen::new(config.plain);
+    let mut screen = Screen::new(config.plain, config.output);
     let mut processes = match Processes::new(&config) {
         Ok(processes) => processes,
-        Err(error) => return CommandOutput::result(ExitCode::Degraded, format!("demo: {error}")),
+        Err(error) => return end(ExitCode::Degraded, config.output, &[format!("demo: {error}")]),
     };
     let shown = tokio::select! {
         biased;
@@ -43,14 +45,22 @@ pub async fn demo(config: DemoConfig) -> CommandOutput {
         Ok(()) => "All processes of the demo have exited, and nothing is left behind.".to_owned(),
         Err(error) => format!("The clean-up failed: {error}"),
     };
-    match (shown, ended) {
+    let (code, lines) = match (shown, ended) {
         (Ok(()), Ok(())) => {
-            let text = format!("   {cleanup}\n   The demo took {:.1} s.", took.as_secs_f64());
-            CommandOutput::result(ExitCode::Success, text)
+            (ExitCode::Success, vec![format!("   {cleanup}"), format!("   The demo took {:.1} s.", took.as_secs_f64())])
         }
-        (Ok(()), Err(_)) => CommandOutput::result(ExitCode::Degraded, format!("demo: {cleanup}")),
-        (Err(error), _) => CommandOutput::result(ExitCode::Degraded, format!("demo: {error}\n{cleanup}")),
+        (Ok(()), Err(_)) => (ExitCode::Degraded, vec![format!("demo: {cleanup}")]),
+        (Err(error), _) => (ExitCode::Degraded, vec![format!("demo: {error}"), cleanup]),
+    };
+    end(code, config.output, &lines)
+}
+
+fn end(code: ExitCode, output: Output, lines: &[String]) -> CommandOutput {
+    if output == Output::Text {
+        return CommandOutput::result(code, Lines::from_iter(lines));
     }
+    let message = lines.iter().map(|line| line.trim_start()).collect::<Vec<_>>().join(" ");
+    CommandOutput::answer(code, output, &message, json!({"well": code == ExitCode::Success}))
 }
 
 /// Waits for a signal that ends the demo.

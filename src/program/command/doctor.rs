@@ -13,7 +13,7 @@ mod page;
 mod json;
 mod units;
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _};
 
 use crate::program::command::CommandOutput;
 use crate::program::command::doctor::change::Change;
@@ -23,13 +23,13 @@ use crate::program::command::doctor::report::Report;
 use crate::program::config::{DoctorConfig, Output};
 use crate::program::exit::ExitCode;
 use crate::program::kubernetes::{Api, Settings};
+use crate::program::log;
 
 /// Checks all nodes, and the planned list if there is one.
 pub async fn doctor(config: DoctorConfig) -> CommandOutput {
     let DoctorConfig { target, next, kubernetes, measure, output } = config;
     if !measure.is_zero() && io::stderr().is_terminal() {
-        // The measurement is useful even if stderr is closed.
-        let _ = writeln!(io::stderr(), "measuring the nodes' clocks for {}", humantime::format_duration(measure));
+        log::print(format_args!("measuring the clocks of the Redis nodes for {}", humantime::format_duration(measure)));
     }
     let mut nodes = match examine_all(&target, measure).await {
         Ok(nodes) => nodes,
@@ -39,6 +39,9 @@ pub async fn doctor(config: DoctorConfig) -> CommandOutput {
     let change = next.map(|next| Change::new(&target.nodes, &next));
     let mut findings = check::check(&target, &nodes);
     let seen = check::observe(&nodes, &findings);
+    if seen.voters() < seen.quorum() {
+        findings.iter_mut().for_each(Finding::without_quorum);
+    }
     findings.extend(change.as_ref().and_then(|change| change.finding(target.timing.quarantine())));
     if let Some(settings) = kubernetes {
         findings.extend(publishing(&settings).await);

@@ -5,6 +5,8 @@ use std::io;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
+use serde_json::json;
+
 use crate::program::command::CommandOutput;
 use crate::program::config::InstallConfig;
 use crate::program::exit::ExitCode;
@@ -18,10 +20,13 @@ const OURSELVES: &str = "/proc/self/exe";
 /// Copies this binary to `DIR/redleader`, atomically: a copy that fails leaves nothing behind.
 #[must_use]
 pub fn install(config: &InstallConfig) -> CommandOutput {
-    let InstallConfig { directory } = config;
+    let InstallConfig { directory, output } = config;
     let target = directory.join(NAME);
     match copy(directory, &target) {
-        Ok(()) => CommandOutput::result(ExitCode::Success, format!("installed {}", target.display())),
+        Ok(()) => {
+            let path = target.to_string_lossy();
+            CommandOutput::answer(ExitCode::Success, *output, &format!("installed {path}"), json!({"path": path}))
+        }
         Err(why) => {
             let hint = if why.kind() == io::ErrorKind::NotFound {
                 ": does the directory exist?"

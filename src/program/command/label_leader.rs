@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use serde_json::json;
+
 use crate::clock;
 use crate::program::backoff::sleep;
 use crate::program::command::{CommandOutput, rights};
@@ -14,7 +16,7 @@ const PERIOD: Duration = Duration::from_millis(500);
 
 /// Labels the one Ready pod, and waits until there is exactly one if there may soon be.
 pub async fn label_leader(config: LabelLeaderConfig) -> CommandOutput {
-    let LabelLeaderConfig { selector, timeout, proxy } = config;
+    let LabelLeaderConfig { selector, timeout, proxy, output } = config;
     let api = match Api::connect(proxy.as_ref()) {
         Ok(api) => api,
         Err(error) => return CommandOutput::error(ExitCode::Refused, error.to_string()),
@@ -22,10 +24,14 @@ pub async fn label_leader(config: LabelLeaderConfig) -> CommandOutput {
     if let Some(missing) = rights::still_missing(async || selector.missing_rights(&api).await).await {
         return CommandOutput::error(ExitCode::Refused, missing);
     }
+    let answer = |message: String, pod: Option<String>| {
+        CommandOutput::answer(ExitCode::Success, output, &message, json!({"pod": pod}))
+    };
+    let nothing_to_do = |why: &str| answer(format!("nothing to do: {why}"), None);
     let deadline = clock::now() + timeout;
     loop {
         let (is_final, output) = match selector.label_leader(&api).await {
-            Ok(FirstLabel::Set(pod)) => (true, CommandOutput::result(ExitCode::Success, format!("labelled {pod}"))),
+            Ok(FirstLabel::Set(pod)) => (true, answer(format!("labelled {pod}"), Some(pod))),
             Ok(FirstLabel::NotNeeded(why)) => (true, nothing_to_do(&why)),
             Ok(FirstLabel::Unclear(why)) => (false, nothing_to_do(&why)),
             Err(failure) => (false, CommandOutput::error(ExitCode::Refused, failure.to_string())),
@@ -35,8 +41,4 @@ pub async fn label_leader(config: LabelLeaderConfig) -> CommandOutput {
         }
         sleep(PERIOD).await;
     }
-}
-
-fn nothing_to_do(why: &str) -> CommandOutput {
-    CommandOutput::result(ExitCode::Success, format!("nothing to do: {why}"))
 }

@@ -1,23 +1,22 @@
 //! Text for a terminal of 80 columns.
 
-use std::fmt::Write as _;
+use crate::program::lines::{self, Lines, MAX_BYTES};
 
 /// Columns of a small terminal.
 pub(super) const WIDTH: usize = 80;
 
 /// Adds a value with its name in the first column.
-pub(super) fn label(out: &mut String, name: &str, value: &str) {
+pub(super) fn label(out: &mut Lines, name: &str, value: &str) {
     wrap(out, &format!("{name:<8}"), "        ", value);
 }
 
 /// Adds a text, and breaks it between words so that it fits. `first` begins the first line, `indent` the others.
-pub(super) fn wrap(out: &mut String, first: &str, indent: &str, value: &str) {
+pub(super) fn wrap(out: &mut Lines, first: &str, indent: &str, value: &str) {
     let mut line = first.to_owned();
     let mut is_empty = true;
-    for word in value.split(' ') {
+    for word in lines::line(value, MAX_BYTES).split(' ') {
         if !is_empty && line.chars().count() + 1 + word.chars().count() > WIDTH {
-            // Writing to a String cannot fail.
-            let _ = writeln!(out, "{line}");
+            out.push(&line);
             indent.clone_into(&mut line);
             is_empty = true;
         }
@@ -27,14 +26,15 @@ pub(super) fn wrap(out: &mut String, first: &str, indent: &str, value: &str) {
         line.push_str(word);
         is_empty = false;
     }
-    let _ = writeln!(out, "{line}");
+    out.push(&line);
 }
 
-/// Begins a row of a table with a name. One that is too long for the column has a line of its own.
-pub(super) fn first_column(out: &mut String, name: &str, width: usize) {
-    // Writing to a String cannot fail.
-    let _ =
-        if name.chars().count() > width { write!(out, "{name}\n{:width$}", "") } else { write!(out, "{name:width$}") };
+/// Adds a row of a table. A name that is too long for its column has a line of its own.
+pub(super) fn row(out: &mut Lines, mut name: &str, width: usize, rest: &str) {
+    if name.chars().count() > width {
+        out.push(std::mem::take(&mut name));
+    }
+    out.push(format_args!("{name:width$} {rest}"));
 }
 
 /// `1 node`, `2 nodes`.

@@ -5,6 +5,8 @@ pub mod wait;
 pub mod label_leader;
 pub mod doctor;
 pub mod control;
+pub mod resign;
+pub mod drain;
 pub mod demo;
 pub mod install;
 pub mod completions;

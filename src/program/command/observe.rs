@@ -31,6 +31,8 @@ pub struct NodeState {
     pub vote: Vote,
     /// How long until its vote can change; `None`: the lock's key has no expiry, or the node did not answer.
     pub left: Option<Duration>,
+    /// The ttl of the last holder on this node.
+    pub ttl: Duration,
     /// The node's TIME, in microseconds.
     pub time_us: Option<u64>,
     /// How long it took to answer.
@@ -132,10 +134,16 @@ impl Observation {
         self.nodes.iter().filter(|node| node.error.is_none()).count()
     }
 
+    /// The number of nodes that can vote for a new leader, now or after a quarantine.
+    #[must_use]
+    pub fn voters(&self) -> usize {
+        self.nodes.iter().filter(|node| node.error.or(node.refusal).is_none() && node.vote != Vote::Void).count()
+    }
+
     /// How many nodes answer, for people.
     #[must_use]
     pub fn answering(&self) -> String {
-        format!("{} of {} nodes answer, {} required", self.reachable(), self.nodes.len(), self.quorum())
+        format!("{} of {} Redis nodes answer, {} required", self.reachable(), self.nodes.len(), self.quorum())
     }
 
     /// How many nodes answer, for scripts.
@@ -172,12 +180,22 @@ impl Observation {
         (TIMES_FROM..=*now).contains(&token).then_some(token)
     }
 
-    /// Whether there is a leader, and every node votes for it.
+    /// Whether there is a leader, and every node votes for it or is about to.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
-        self.holder().is_some_and(|held| {
-            self.nodes.iter().all(|node| node.vote == Vote::Held && node.owner.as_ref() == Some(&held.owner))
-        })
+        let Some(held) = self.holder() else { return false };
+        let votes = |node: &NodeState| node.vote == Vote::Held && node.owner.as_ref() == Some(&held.owner);
+        let is_next = |node: &NodeState| node.vote == Vote::Free && node.refusal.is_none() && self.is_leader_new();
+        self.nodes.iter().all(|node| votes(node) || is_next(node))
+    }
+
+    /// Whether the leader has won within its last ttl. A quorum is enough to win, and the other nodes get the key with
+    /// an extend.
+    #[must_use]
+    pub fn is_leader_new(&self) -> bool {
+        let Some(token) = self.holder().and_then(|held| held.token) else { return false };
+        let mut voters = self.nodes.iter().filter(|node| node.token == Some(token));
+        voters.any(|node| node.time_us.is_some_and(|now| now.abs_diff(token) < micros(node.ttl)))
     }
 
     /// One line: the leader, or why there is none.
@@ -218,6 +236,7 @@ impl NodeState {
             token: None,
             vote: Vote::Unknown,
             left: None,
+            ttl: Duration::ZERO,
             time_us: None,
             latency: None,
             error: Some(error),
@@ -238,6 +257,7 @@ impl NodeState {
             token: answer.owner_token,
             vote,
             left: answer.left,
+            ttl: answer.ttl,
             time_us: Some(answer.time_us),
             latency: Some(reply.received.since(reply.sent)),
             error,
@@ -352,7 +372,7 @@ pub(super) mod tests {
                 token: 50,
                 over: 0,
                 ttl: Duration::from_secs(8),
-                time_us: 0,
+                time_us: 60_000_000,
                 run: RunId(if letters.contains('=') { 0 } else { node as u64 }),
                 quarantined: letters.contains('q'),
             }),

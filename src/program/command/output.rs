@@ -1,12 +1,16 @@
 //! What a command prints, and how it exits.
 
+use serde_json::Value;
+
+use crate::program::config::Output;
 use crate::program::exit::ExitCode;
+use crate::program::lines::Lines;
 
 /// What a command prints, and how it exits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommandOutput {
     /// The text.
-    pub text: String,
+    pub text: Lines,
     /// Where the text goes.
     pub stream: Stream,
     /// The exit code.
@@ -24,12 +28,22 @@ pub enum Stream {
 
 impl CommandOutput {
     /// A result, whether it is good or bad.
-    pub(super) fn result(code: ExitCode, text: impl Into<String>) -> Self {
+    pub(super) fn result(code: ExitCode, text: impl Into<Lines>) -> Self {
         Self { text: text.into(), stream: Stream::Stdout, code }
     }
 
+    /// A result in one sentence. Its JSON has the sentence as `message`, beside the members of the object `fields`.
+    pub(super) fn answer(code: ExitCode, output: Output, message: &str, mut fields: Value) -> Self {
+        if output == Output::Text {
+            return Self::result(code, message);
+        }
+        fields["schema"] = 1.into();
+        fields["message"] = message.into();
+        Self::result(code, Lines::json(&fields))
+    }
+
     /// An error message.
-    pub(super) fn error(code: ExitCode, text: impl Into<String>) -> Self {
+    pub(super) fn error(code: ExitCode, text: impl Into<Lines>) -> Self {
         Self { text: text.into(), stream: Stream::Stderr, code }
     }
 }

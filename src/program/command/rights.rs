@@ -1,10 +1,10 @@
 //! Rights in Kubernetes that a command cannot work without.
 
-use std::io::{self, Write as _};
 use std::time::Duration;
 
 use crate::clock;
 use crate::program::backoff::sleep;
+use crate::program::log;
 
 /// How long a missing right may still arrive: the API servers learn of a new Role one after the other.
 const LIMIT: Duration = Duration::from_secs(5);
@@ -14,8 +14,7 @@ const PERIOD: Duration = Duration::from_millis(500);
 /// Prints at once which rights are missing. Returns an error if they still are after [`LIMIT`].
 pub(super) async fn still_missing(missing: impl AsyncFn() -> Option<String>) -> Option<String> {
     let first = missing().await?;
-    // The rights may arrive even if stderr is closed.
-    let _ = writeln!(io::stderr(), "{first}");
+    log::print(first);
     let deadline = clock::now() + LIMIT;
     while clock::now() < deadline {
         sleep(PERIOD).await;

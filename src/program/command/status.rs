@@ -1,6 +1,5 @@
 //! `status`: shows who leads and the state of each node.
 
-use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::{Duration, SystemTime};
 
@@ -8,18 +7,21 @@ use serde::Serialize;
 
 use crate::clock;
 use crate::program::command::ask::Asker;
-use crate::program::command::layout::{first_column, label, wrap};
+use crate::program::command::layout::{label, row, wrap};
 use crate::program::command::observe::{NodeState, Observation, QuorumReport, seconds};
 use crate::program::command::{CommandOutput, control};
 use crate::program::config::{Output, StatusConfig};
 use crate::program::exit::ExitCode;
 use crate::program::http::ControlAddress;
+use crate::program::lines::Lines;
 use redleader_core::leadership::Vote;
 
 /// Observes every node, and asks the local replica if there is one.
 pub async fn status(config: StatusConfig) -> CommandOutput {
     let output = show(config).await;
-    output.unwrap_or_else(|error| CommandOutput::error(ExitCode::Failed, format!("cannot contact the nodes: {error}")))
+    output.unwrap_or_else(|error| {
+        CommandOutput::error(ExitCode::Failed, format!("cannot contact the Redis nodes: {error}"))
+    })
 }
 
 /// Often enough to follow an election, and no load for the nodes.
@@ -32,24 +34,24 @@ async fn show(config: StatusConfig) -> io::Result<CommandOutput> {
     let mut asker = Asker::start(target)?;
     loop {
         let next = clock::now() + WATCH_EVERY;
-        let (seen, replica) = tokio::join!(asker.observe(None), replica(control.as_ref()));
+        let (seen, replica) = tokio::join!(asker.observe(None), replica(control.as_ref(), lock.as_str()));
         let page = page(lock.as_str(), &seen?, replica, output);
         if !watch {
             return Ok(page);
         }
         let mut out = io::stdout();
-        let clear = if out.is_terminal() { "\x1b[H\x1b[2J" } else { "" };
+        let clear = if output == Output::Text && out.is_terminal() { "\x1b[H\x1b[2J" } else { "" };
         let gap = if output == Output::Text && !out.is_terminal() { "\n" } else { "" };
-        if write!(out, "{clear}{}\n{gap}", page.text.trim_end()).and_then(|()| out.flush()).is_err() {
-            return Ok(CommandOutput { text: String::new(), ..page });
+        if write!(out, "{clear}{}{gap}", page.text).and_then(|()| out.flush()).is_err() {
+            return Ok(CommandOutput { text: Lines::default(), ..page });
         }
         asker.pause(next).await?;
     }
 }
 
-/// The report of the local replica, if there is one.
-async fn replica(control: Option<&ControlAddress>) -> Option<serde_json::Value> {
-    control::leader(control?).await.ok()
+/// The report of the local replica, if there is one of this lock.
+async fn replica(control: Option<&ControlAddress>, lock: &str) -> Option<serde_json::Value> {
+    control::leader(control?).await.ok().filter(|report| report["lock"] == lock)
 }
 
 fn page(lock: &str, seen: &Observation, replica: Option<serde_json::Value>, output: Output) -> CommandOutput {
@@ -75,8 +77,8 @@ fn since(seen: &Observation, replica: Option<&serde_json::Value>) -> Option<Stri
 /// Room for a node's name beside its numbers.
 const NAME_WIDTH: usize = 38;
 
-fn text(lock: &str, seen: &Observation, replica: Option<&serde_json::Value>) -> String {
-    let mut out = String::new();
+fn text(lock: &str, seen: &Observation, replica: Option<&serde_json::Value>) -> Lines {
+    let mut out = Lines::default();
     label(&mut out, "lock", lock);
     label(&mut out, "leader", &seen.summary());
     if let Some(since) = since(seen, replica) {
@@ -87,20 +89,24 @@ fn text(lock: &str, seen: &Observation, replica: Option<&serde_json::Value>) -> 
         let identity = replica.and_then(|replica| replica.get("identity")).and_then(serde_json::Value::as_str);
         label(&mut out, "local", &format!("{}: {reason}", identity.unwrap_or("?")));
     }
-    // Writing to a String cannot fail, here and below.
-    let _ = writeln!(out, "\n{:NAME_WIDTH$} {:<12} {:>10} {:>10}", "NODE", "VOTE", "LEFT", "LATENCY");
+    out.push("");
+    row(&mut out, "REDIS NODE", NAME_WIDTH, &format!("{:<12} {:>10} {:>10}", "VOTE", "LEFT", "LATENCY"));
     for node in &seen.nodes {
         line(&mut out, node);
+        if node.vote == Vote::Free && seen.is_leader_new() {
+            out.push("  the leader is new, and gets this vote with its next extend");
+        } else if node.vote == Vote::Free && seen.holder().is_some() {
+            out.push("  the leader lacks this vote: run `redleader doctor` beside the leader");
+        }
     }
     out
 }
 
-fn line(out: &mut String, node: &NodeState) {
+fn line(out: &mut Lines, node: &NodeState) {
     let has_time = matches!(node.vote, Vote::Held | Vote::Granted | Vote::Quarantined);
     let left = node.left.filter(|_| has_time).map_or_else(|| "-".to_owned(), seconds);
     let latency = node.latency.map_or_else(|| "-".to_owned(), |took| format!("{:.1} ms", took.as_secs_f64() * 1000.0));
-    first_column(out, &node.node, NAME_WIDTH);
-    let _ = writeln!(out, " {:<12} {left:>10} {latency:>10}", node.vote.as_str());
+    row(out, &node.node, NAME_WIDTH, &format!("{:<12} {left:>10} {latency:>10}", node.vote.as_str()));
     if let Some(owner) = &node.owner {
         wrap(out, "  ", "  ", &format!("holder: {}", owner.identity().unwrap_or("not redleader")));
     }
@@ -135,7 +141,7 @@ struct Node<'a> {
     error: Option<&'static str>,
 }
 
-fn json(lock: &str, seen: &Observation, replica: Option<serde_json::Value>) -> String {
+fn json(lock: &str, seen: &Observation, replica: Option<serde_json::Value>) -> Lines {
     let holder = seen.holder();
     let status = StatusReport {
         schema: 1,
@@ -148,7 +154,7 @@ fn json(lock: &str, seen: &Observation, replica: Option<serde_json::Value>) -> S
         nodes: seen.nodes.iter().map(node).collect(),
         replica,
     };
-    serde_json::to_string(&status).expect("a struct with text keys always has a JSON form")
+    Lines::json(&status)
 }
 
 fn node(seen: &NodeState) -> Node<'_> {
@@ -159,7 +165,7 @@ fn node(seen: &NodeState) -> Node<'_> {
         vote: seen.vote.as_str(),
         lease_ms: left(Vote::Held),
         quarantine_ms: left(Vote::Quarantined),
-        latency_ms: seen.latency.map(|took| took.as_secs_f64() * 1000.0),
+        latency_ms: seen.latency.map(|took| took.as_micros() as f64 / 1000.0),
         error: seen.error.or(seen.refusal).map(redleader_core::reply::Kind::as_str),
     }
 }
@@ -177,7 +183,7 @@ mod tests {
         assert!(found.starts_with("lock    job\nleader  "), "{found}");
         for part in [
             "leader  none: 0 of 3 nodes free, 2 required; redis-0:6379: held by another;\n",
-            "quorum  2 of 3 nodes answer, 2 required\n",
+            "quorum  2 of 3 Redis nodes answer, 2 required\n",
             "local   pod-b: standby: the lock is free\n",
             "redis-0:6379                           held              6.2 s     0.4 ms\n  holder: pod-a\n",
             "redis-1:6379                           quarantined       3.1 s     0.4 ms\n  new to this lock",

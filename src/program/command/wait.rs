@@ -1,6 +1,6 @@
 //! `wait`: waits for a leader or for a quorum of nodes. For init containers, hooks and scripts.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -12,7 +12,10 @@ use crate::program::command::{CommandOutput, rights};
 use crate::program::config::{Output, WaitConfig, WaitFor};
 use crate::program::exit::ExitCode;
 use crate::program::kubernetes::{Api, ConnectError, Workload};
+use crate::program::lines::Lines;
+use crate::program::log;
 use redleader_core::leadership::NoLeader;
+use redleader_core::name::Owner;
 
 /// Often enough for a person who waits, and no load for the nodes.
 const MAX_PERIOD: Duration = Duration::from_millis(500);
@@ -30,7 +33,7 @@ pub async fn wait(config: WaitConfig) -> CommandOutput {
     }
     match wait_until(config, pods).await {
         Ok(output) => output,
-        Err(error) => CommandOutput::error(ExitCode::Failed, format!("cannot contact the nodes: {error}")),
+        Err(error) => CommandOutput::error(ExitCode::Failed, format!("cannot contact the Redis nodes: {error}")),
     }
 }
 
@@ -38,18 +41,30 @@ pub async fn wait(config: WaitConfig) -> CommandOutput {
 struct Pods {
     api: Api,
     workload: Workload,
+    /// The holder outside of the workload, and when its lease would have ended as it was first seen.
+    stranger: Option<(Owner, Moment)>,
 }
 
 impl Pods {
     fn connect(workload: Workload, config: &WaitConfig) -> Result<Self, ConnectError> {
-        Ok(Self { api: Api::connect(config.proxy.as_ref())?, workload })
+        Ok(Self { api: Api::connect(config.proxy.as_ref())?, workload, stranger: None })
     }
 
-    /// What the holder lacks, if there is one.
-    async fn missing(&self, nodes: &Observation) -> Option<String> {
+    /// What the holder lacks, if there is one. `asked`: when the nodes were.
+    async fn missing(&mut self, nodes: &Observation, asked: Moment) -> Option<String> {
         let holder = nodes.holder()?;
         let Some(identity) = holder.identity() else { return Some(format!("{} has the lock", holder.name())) };
-        self.workload.missing(&self.api, identity).await.unwrap_or_else(|why| Some(why.to_string()))
+        let lack = match self.workload.missing(&self.api, identity).await {
+            Ok(lack) => lack?,
+            Err(why) => return Some(why.to_string()),
+        };
+        if !lack.is_elsewhere {
+            return Some(lack.reason);
+        }
+        // The key of a pod that is gone looks the same, but does not outlast its lease.
+        self.stranger.take_if(|(owner, _)| *owner != holder.owner);
+        let (_, until) = self.stranger.get_or_insert((holder.owner, clock::now() + holder.left + MAX_PERIOD));
+        (asked < *until).then(|| format!("{}: it counts as a leader elsewhere if it outlasts its lease", lack.reason))
     }
 }
 
@@ -61,38 +76,39 @@ struct Seen {
 }
 
 impl Seen {
-    async fn look(asker: &mut Asker, pods: Option<&Pods>, limit: Option<Moment>) -> io::Result<Self> {
+    async fn look(asker: &mut Asker, pods: Option<&mut Pods>, limit: Option<Moment>) -> io::Result<Self> {
+        let asked = clock::now();
         let nodes = asker.observe(limit).await?;
         let missing = match pods {
-            Some(pods) => pods.missing(&nodes).await,
+            Some(pods) => pods.missing(&nodes, asked).await,
             None => None,
         };
         Ok(Self { nodes, missing })
     }
 }
 
-async fn wait_until(config: WaitConfig, pods: Option<Pods>) -> io::Result<CommandOutput> {
+async fn wait_until(config: WaitConfig, mut pods: Option<Pods>) -> io::Result<CommandOutput> {
     let WaitConfig { target, what, timeout, output, .. } = config;
     let period = if pods.is_some() { MAX_PERIOD } else { target.timing.extend_every().min(MAX_PERIOD) };
     let lock = target.lock.clone();
     let deadline = clock::now() + timeout;
     let mut asker = Asker::start(target)?;
     // The timeout does not limit the first observation, so that even the shortest timeout gets a real answer.
-    let mut seen = Seen::look(&mut asker, pods.as_ref(), None).await?;
+    let mut seen = Seen::look(&mut asker, pods.as_mut(), None).await?;
     let mut reported = None;
     while !is_met(what, &seen) && clock::now() < deadline {
         let reason = Reason::new(what, &seen);
         if !reported.as_ref().is_some_and(|reported| reason.is_as(reported)) {
-            let _ = writeln!(io::stderr(), "waiting for a {}: {reason}", word(what));
+            log::print(format_args!("waiting for a {}: {reason}", word(what)));
             reported = Some(reason);
         }
         asker.pause((clock::now() + period).min(deadline)).await?;
         if clock::now() < deadline {
-            seen = Seen::look(&mut asker, pods.as_ref(), Some(deadline)).await?;
+            seen = Seen::look(&mut asker, pods.as_mut(), Some(deadline)).await?;
         }
     }
     let text = match output {
-        Output::Text => text(what, timeout, &seen),
+        Output::Text => text(what, timeout, &seen).into(),
         Output::Json => json(lock.as_str(), what, &seen),
     };
     let code = if is_met(what, &seen) { ExitCode::Success } else { ExitCode::Degraded };
@@ -180,7 +196,7 @@ struct WaitReport<'a> {
     reason: Option<String>,
 }
 
-fn json(lock: &str, what: WaitFor, seen: &Seen) -> String {
+fn json(lock: &str, what: WaitFor, seen: &Seen) -> Lines {
     let holder = seen.nodes.holder();
     let report = WaitReport {
         schema: 1,
@@ -193,7 +209,7 @@ fn json(lock: &str, what: WaitFor, seen: &Seen) -> String {
         quorum: seen.nodes.quorum_report(),
         reason: (!is_met(what, seen)).then(|| Reason::new(what, seen).to_string()),
     };
-    serde_json::to_string(&report).expect("a struct with text keys always has a JSON form")
+    Lines::json(&report)
 }
 
 #[cfg(test)]
@@ -227,14 +243,17 @@ mod tests {
         let minute = Duration::from_secs(60);
         for (what, expected) in [
             (WaitFor::Leader, "no leader within 1m: 1 of 3 nodes can vote, 2 required; redis-1:6379: connect ("),
-            (WaitFor::Quorum, "no quorum within 1m: 1 of 3 nodes answer, 2 required; redis-1:6379: connect ("),
+            (WaitFor::Quorum, "no quorum within 1m: 1 of 3 Redis nodes answer, 2 required; redis-1:6379: connect ("),
         ] {
             let text = text(what, minute, &seen);
             assert!(text.starts_with(expected), "{text}");
         }
         let mut found: serde_json::Value = serde_json::from_str(&json("job", WaitFor::Quorum, &seen)).unwrap();
         let reason = found.as_object_mut().unwrap().remove("reason").unwrap();
-        assert!(reason.as_str().unwrap().starts_with("1 of 3 nodes answer, 2 required; redis-1:6379"), "{reason}");
+        assert!(
+            reason.as_str().unwrap().starts_with("1 of 3 Redis nodes answer, 2 required; redis-1:6379"),
+            "{reason}"
+        );
         assert_eq!(
             found,
             serde_json::json!({"schema": 1, "lock": "job", "for": "quorum", "met": false, "holder": null,

@@ -141,6 +141,8 @@ pub struct LabelLeaderConfig {
     pub timeout: Duration,
     /// The HTTP proxy in front of the Kubernetes API.
     pub proxy: Option<Uri>,
+    /// The output format.
+    pub output: Output,
 }
 
 impl LabelLeaderConfig {
@@ -150,10 +152,11 @@ impl LabelLeaderConfig {
     /// Every fault.
     pub fn from_args(args: &LabelLeaderArgs) -> Result<Checked<Self>, ConfigError> {
         let mut faults = Faults::default();
+        let output = faults.check("--output", value::output(&args.output.output));
         let selector = faults.check("--selector", kubernetes::selector(&args.selector));
         let timeout = faults.duration("--timeout", Some(&args.timeout));
         let proxy = kubernetes::proxy(&args.api, &mut faults);
-        let build = || Some(Self { selector: selector?, timeout: timeout?, proxy });
+        let build = || Some(Self { selector: selector?, timeout: timeout?, proxy, output: output? });
         faults.finish(build())
     }
 }
@@ -167,6 +170,10 @@ pub struct ResignConfig {
     pub stand_back: Option<Duration>,
     /// Who should lead next.
     pub to: Option<Identity>,
+    /// How long to wait for the successor, if the user says so.
+    pub timeout: Option<Duration>,
+    /// The output format.
+    pub output: Output,
 }
 
 impl ResignConfig {
@@ -176,6 +183,7 @@ impl ResignConfig {
     /// Every fault.
     pub fn from_args(args: &ResignArgs) -> Result<Checked<Self>, ConfigError> {
         let mut faults = Faults::default();
+        let output = faults.check("--output", value::output(&args.output.output));
         let control = required_control(&args.endpoints, &mut faults);
         let stand_back = faults.duration("--for", args.stand_back.as_deref());
         if stand_back.is_some_and(|stand_back| stand_back > MAX_STAND_BACK) {
@@ -185,7 +193,10 @@ impl ResignConfig {
             Some(to) => faults.check("--to", value::plain(to).and_then(|to| Ok(Identity::parse(to)?))).map(Some),
             None => Some(None),
         };
-        let build = || Some(Self { control: control?, stand_back, to: to? });
+        // A wrapper releases the lock only when its program has ended, so that program cannot wait for the successor.
+        let timeout =
+            faults.duration("--timeout", args.timeout.as_deref()).or(args.is_wrapped.then_some(Duration::ZERO));
+        let build = || Some(Self { control: control?, stand_back, to: to?, timeout, output: output? });
         faults.finish(build())
     }
 }
@@ -195,6 +206,10 @@ impl ResignConfig {
 pub struct DrainConfig {
     /// The control address of the local replica.
     pub control: ControlAddress,
+    /// Whether to take a drain back.
+    pub undo: bool,
+    /// The output format.
+    pub output: Output,
 }
 
 impl DrainConfig {
@@ -204,8 +219,9 @@ impl DrainConfig {
     /// Every fault.
     pub fn from_args(args: &DrainArgs) -> Result<Checked<Self>, ConfigError> {
         let mut faults = Faults::default();
+        let output = faults.check("--output", value::output(&args.output.output));
         let control = required_control(&args.endpoints, &mut faults);
-        faults.finish(control.map(|control| Self { control }))
+        faults.finish(control.zip(output).map(|(control, output)| Self { control, undo: args.undo, output }))
     }
 }
 
@@ -214,6 +230,8 @@ impl DrainConfig {
 pub struct InstallConfig {
     /// The directory for the copy.
     pub directory: PathBuf,
+    /// The output format.
+    pub output: Output,
 }
 
 impl InstallConfig {
@@ -223,10 +241,11 @@ impl InstallConfig {
     /// If the directory is empty.
     pub fn from_args(args: &InstallArgs) -> Result<Checked<Self>, ConfigError> {
         let mut faults = Faults::default();
+        let output = faults.check("--output", value::output(&args.output.output));
         if args.directory.as_os_str().is_empty() {
             faults.add("DIR", ValueError::Empty);
         }
-        faults.finish(Some(Self { directory: args.directory.clone() }))
+        faults.finish(output.map(|output| Self { directory: args.directory.clone(), output }))
     }
 }
 
@@ -257,14 +276,13 @@ impl CompletionsConfig {
     /// If the shell is not supported.
     pub fn from_args(args: &CompletionsArgs) -> Result<Checked<Self>, ConfigError> {
         let mut faults = Faults::default();
-        let what = match args.shell.as_str() {
-            "bash" => Ok(Completion::Bash),
-            "zsh" => Ok(Completion::Zsh),
-            "fish" => Ok(Completion::Fish),
-            "man" => Ok(Completion::Man),
-            _ => Err(ValueError::OneOf("bash, zsh, fish, man")),
-        };
-        let what = faults.check("SHELL", what);
+        let shells = [
+            ("bash", Completion::Bash),
+            ("zsh", Completion::Zsh),
+            ("fish", Completion::Fish),
+            ("man", Completion::Man),
+        ];
+        let what = faults.check("SHELL", value::choice(&args.shell, &shells));
         faults.finish(what.map(|what| Self { what }))
     }
 }
@@ -280,6 +298,8 @@ pub struct DemoConfig {
     pub environment: Environment,
     /// Whether to print without colours and cursor movement.
     pub plain: bool,
+    /// The output format.
+    pub output: Output,
 }
 
 impl DemoConfig {
@@ -289,6 +309,7 @@ impl DemoConfig {
     /// Every fault that can be found without a node.
     pub fn from_args(args: &DemoArgs) -> Result<Checked<Self>, ConfigError> {
         let mut faults = Faults::default();
+        let output = faults.check("--output", value::output(&args.output.output));
         let nodes = NodeList::read(&args.redis, false, &mut faults);
         nodes::require_regular_file(&args.redis, &mut faults);
         let ttl = faults.duration("--ttl", Some(&args.ttl));
@@ -300,7 +321,7 @@ impl DemoConfig {
             if let Some(password) = nodes.password_value() {
                 environment.keep_password(password);
             }
-            Some(Self { nodes: nodes.into_settings(&timing), timing, environment, plain: args.plain })
+            Some(Self { nodes: nodes.into_settings(&timing), timing, environment, plain: args.plain, output: output? })
         };
         faults.finish(build())
     }

@@ -27,6 +27,10 @@ impl Target {
         timing_args: &TimingArgs,
         faults: &mut Faults,
     ) -> Option<Self> {
+        if lock_args.lock.is_none() && redis.redis.is_empty() && redis.redis_file.is_none() {
+            let example = "redleader status my-job --redis redis://a,redis://b,redis://c";
+            faults.warn(format!("this command asks the Redis nodes itself, so name them as for `run`: {example}"));
+        }
         let lock = lock(lock_args, faults);
         let nodes = NodeList::read(redis, true, faults);
         let timing = timing(timing_args, faults)?;

@@ -8,16 +8,18 @@ use axum::http::{HeaderValue, StatusCode};
 use axum::response::Response;
 use serde::Serialize;
 
+use crate::program::lines::Lines;
+
 /// An answer of one line.
 pub(super) fn line(status: StatusCode, text: impl Display) -> Response {
-    respond(status, "text/plain; charset=utf-8", Body::from(format!("{text}\n")))
+    // Only a refusal repeats words of others, and a probe that passes has to be cheap.
+    let text = if status.is_success() { format!("{text}\n") } else { Lines::from(text.to_string()).to_string() };
+    respond(status, "text/plain; charset=utf-8", Body::from(text))
 }
 
 /// An answer in JSON.
 pub(super) fn json(value: &impl Serialize) -> Response {
-    let mut text = serde_json::to_string(value).expect("a struct of texts and numbers is always JSON");
-    text.push('\n');
-    respond(StatusCode::OK, "application/json", Body::from(text))
+    respond(StatusCode::OK, "application/json", Body::from(Lines::json(value).to_string()))
 }
 
 /// Any other answer.

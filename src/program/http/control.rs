@@ -8,20 +8,23 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::driver::requests::NotTaken;
-use axum::Router;
 use axum::extract::{Request as HttpRequest, State};
 use axum::http::header::ORIGIN;
 use axum::http::{StatusCode, Uri};
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use axum::routing::{MethodRouter, post};
+use axum::{Extension, Router};
 use humantime::format_duration;
 use thiserror::Error;
 
 use super::answer::line;
 use super::endpoints::{Endpoints, leader, read};
 use super::listener::{BindError, Listener};
+use crate::driver::requests::NotTaken;
+use crate::input::{duration, typed};
+use crate::nodes::node::NodeSettings;
+use crate::nodes::node::subscription::roll_call;
 use redleader_core::event::StepDown;
 use redleader_core::name::Identity;
 use redleader_core::request::{ASIDE, Request};
@@ -65,7 +68,7 @@ impl ControlAddress {
         if let Some(name) = text.strip_prefix('@') {
             return is_name(name).then(|| Self::Abstract(name.to_owned())).ok_or(ControlAddressError::Form);
         }
-        if let Some(path) = text.strip_prefix("unix:") {
+        if let Some(path) = typed::after(text, "unix:") {
             let path = path.strip_prefix("//").unwrap_or(path);
             let is_path = is_name(path) && path.starts_with('/');
             return is_path.then(|| Self::Path(path.into())).ok_or(ControlAddressError::Form);
@@ -102,11 +105,13 @@ pub fn bind_control(address: &ControlAddress) -> Result<Listener, BindError> {
     }
 }
 
-/// The paths of `--control`.
+/// The paths of `--control`. With the nodes as an [`Extension`], `/resign` checks that a named successor exists.
 pub fn control(endpoints: Endpoints) -> Router {
     Router::new()
-        .route("/resign", act(resign))
+        .route("/resign", post(resign))
         .route("/drain", act(drain))
+        .route("/undrain", act(|endpoints| send(endpoints, Request::Undrain, "not draining: campaigning again")))
+        .route("/look", act(|endpoints| send(endpoints, Request::Look, "looking at the lock")))
         .route("/leader", read(leader))
         .fallback(|| ready(line(StatusCode::NOT_FOUND, "no such path")))
         .layer(middleware::from_fn(refuse_browsers))
@@ -116,9 +121,17 @@ pub fn control(endpoints: Endpoints) -> Router {
 /// How long `resign` can keep a replica from campaigning. For longer there is `drain`.
 pub const MAX_STAND_BACK: Duration = Duration::from_hours(24);
 
-/// A path that changes something. Only POST works.
-fn act(answer: fn(&Endpoints, &Uri) -> Response) -> MethodRouter<Arc<Endpoints>> {
-    post(move |State(endpoints): State<Arc<Endpoints>>, uri: Uri| ready(answer(&endpoints, &uri)))
+/// How many identities a refusal names.
+const MAX_NAMED: usize = 10;
+
+/// A path that changes something, and has no parameters. Only POST works.
+fn act(answer: fn(&Endpoints) -> Response) -> MethodRouter<Arc<Endpoints>> {
+    post(move |State(endpoints): State<Arc<Endpoints>>, uri: Uri| {
+        ready(match url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()).next() {
+            Some((key, _)) => line(StatusCode::BAD_REQUEST, format_args!("{} has no parameter `{key}`", uri.path())),
+            None => answer(&endpoints),
+        })
+    })
 }
 
 /// Any web page can make a browser on this machine send a POST to a loopback port. It cannot keep the browser from
@@ -130,14 +143,24 @@ async fn refuse_browsers(request: HttpRequest, next: Next) -> Response {
     next.run(request).await
 }
 
-fn resign(endpoints: &Endpoints, uri: &Uri) -> Response {
+async fn resign(
+    State(endpoints): State<Arc<Endpoints>>,
+    nodes: Option<Extension<Arc<[NodeSettings]>>>,
+    uri: Uri,
+) -> Response {
     let Resignation { stand_back, to } = match Resignation::read(uri.query().unwrap_or_default()) {
         Ok(asked) => asked,
         Err(fault) => return line(StatusCode::BAD_REQUEST, fault),
     };
-    let identity = endpoints.reporter.identity();
+    let identity = &endpoints.reporter.replica().identity;
     if to.as_ref() == Some(identity) {
         return line(StatusCode::BAD_REQUEST, format_args!("`to` names this replica, {identity}"));
+    }
+    if let (Some(to), Some(nodes)) = (&to, nodes)
+        && endpoints.watch.is_leading()
+        && let Some(refusal) = unknown_successor(&endpoints, &nodes, to).await
+    {
+        return line(StatusCode::CONFLICT, refusal);
     }
     let (leadership, now) = endpoints.leadership();
     if leadership.belief(now).is_none() {
@@ -155,13 +178,22 @@ fn resign(endpoints: &Endpoints, uri: &Uri) -> Response {
         (Some(stand_back), None) => Request::Resign { reason: StepDown::Resign, stand_back },
         (Some(stand_back), Some(to)) => Request::HandOver { to, stand_back },
     };
-    send(endpoints, request, &format!("stepping down{successor}; {then}"))
+    send(&endpoints, request, &format!("stepping down{successor}; {then}"))
 }
 
-fn drain(endpoints: &Endpoints, uri: &Uri) -> Response {
-    if let Some((key, _)) = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()).next() {
-        return line(StatusCode::BAD_REQUEST, format_args!("drain has no parameter `{}`", key.escape_debug()));
-    }
+/// The refusal for a successor that surely does not exist.
+async fn unknown_successor(endpoints: &Endpoints, nodes: &[NodeSettings], to: &Identity) -> Option<String> {
+    let leadership = endpoints.watch.leadership();
+    let up = nodes.iter().zip(&leadership.nodes).filter(|(_, view)| view.up);
+    // Any two quorums have a node in common.
+    let up: Vec<&NodeSettings> = up.map(|(node, _)| node).take(leadership.quorum).collect();
+    let all = roll_call::all_without(to, &endpoints.reporter.replica().lock, &up).await?;
+    let more = if all.len() > MAX_NAMED { format!(" and {} more", all.len() - MAX_NAMED) } else { String::new() };
+    let named = all.into_iter().take(MAX_NAMED).collect::<Vec<_>>().join(", ");
+    Some(format!("not stepping down, because no replica named {to} is running; these are: {named}{more}"))
+}
+
+fn drain(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
     let state = if leadership.is_leading(now) {
         "draining: the lock is kept until it is resigned or lost, or the process is stopped; not campaigning after that"
@@ -190,7 +222,7 @@ impl Resignation {
                         .map_err(|why| format!("`to` is not the identity of a replica: it {why}"))?;
                     found.to.replace(to).is_some()
                 }
-                _ => return Err(format!("resign has no parameter `{}`, only `for` and `to`", key.escape_debug())),
+                _ => return Err(format!("resign has no parameter `{key}`, only `for` and `to`")),
             };
             if is_given {
                 return Err(format!("`{key}` is given twice"));
@@ -201,8 +233,7 @@ impl Resignation {
 }
 
 fn stand_back(text: &str) -> Result<Duration, String> {
-    let duration = humantime::parse_duration(text)
-        .map_err(|error| format!("`for` must be a duration such as 30s or 1m30s: {error}"))?;
+    let duration = duration::parse(text).map_err(|why| format!("`for` {why}"))?;
     if duration > MAX_STAND_BACK {
         return Err("`for` must be at most 24h: use `drain` for a replica that should not campaign again".to_owned());
     }

@@ -35,7 +35,7 @@ pub(super) enum Socket {
 #[non_exhaustive]
 pub enum BindError {
     /// The system refuses the address.
-    #[error("cannot listen on {flag} {address}: {source}")]
+    #[error("cannot listen on {flag} {address}: {source}{}", remedy(flag, source))]
     Io {
         /// The flag that names the address.
         flag: &'static str,
@@ -50,6 +50,13 @@ pub enum BindError {
     /// Another kind of file is in the way.
     #[error("--control unix:{}: this file is not a socket: remove it, or choose another path", .0.display())]
     NotASocket(PathBuf),
+}
+
+fn remedy(flag: &str, error: &io::Error) -> String {
+    if error.kind() != io::ErrorKind::AddrInUse {
+        return String::new();
+    }
+    format!("; give each replica on a machine an address of its own, or `{flag} off`")
 }
 
 /// Binds `--listen`.

@@ -27,14 +27,17 @@ mod stream;
 mod page;
 pub mod control;
 mod listener;
+mod files;
+mod peer;
 mod serve;
 mod connection;
 
 pub use control::{ControlAddress, bind_control, control};
 pub use endpoints::Endpoints;
+pub use files::{MAX_CONNECTIONS, WANTED_FILES, raise_open_files, shares};
 pub use listener::{BindError, Listener, bind_everywhere, bind_tcp};
 pub use report::{Report, Reporter};
-pub use serve::{MAX_CONNECTIONS, raise_open_files, serve};
+pub use serve::{serve, serve_at_most};
 
 use answer::{json, line, respond};
 use endpoints::{leader, read};
@@ -49,7 +52,7 @@ pub fn public(endpoints: Endpoints) -> Router {
         .route("/healthz", read(probe::healthy))
         .route("/livez", read(probe::live))
         .route("/startupz", read(probe::started))
-        .route("/metrics", read(scrape))
+        .route("/metrics", get(scrape))
         .route("/leader", read(leader))
         .route("/leader/stream", get(move || ready(stream::answer(&watch, &reporter, &streams))))
         .route("/routez", read(probe::routed))
@@ -87,7 +90,9 @@ fn root(endpoints: &Endpoints, headers: &HeaderMap) -> Response {
 }
 
 /// `/metrics`.
-fn scrape(endpoints: &Endpoints) -> Response {
+async fn scrape(State(endpoints): State<Arc<Endpoints>>) -> Response {
+    // Many requests in a row on one connection must not delay a signal or a probe.
+    tokio::task::yield_now().await;
     let (leadership, now) = endpoints.leadership();
     endpoints.metrics.set_dropped_lines(log::dropped_lines());
     let text = endpoints.metrics.render(&leadership, now, endpoints.watch.last_tick());

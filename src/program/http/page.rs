@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use super::report::{HolderKind, Node, Report, stamp};
 use crate::clock::Moment;
 use crate::driver::history::{Change, Past};
+use crate::program::lines::{MAX_BYTES, line};
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
@@ -19,20 +20,20 @@ const SCRIPT: &str = include_str!("page.js");
 const GLOSSARY: [(&str, &str); 7] = [
     (
         "Leader",
-        "The one replica that may do the work now. It leads until its lease has expired, unless a quorum of nodes extends it.",
+        "The one replica that may do the work now. It leads until its lease has expired, unless a quorum of Redis nodes extends it.",
     ),
     (
         "Fencing token",
         "The number of a leadership, which only grows. A system that the leader writes to can refuse a smaller one.",
     ),
-    ("granted", "The node votes for this replica."),
-    ("held", "The node votes for another holder."),
-    ("free", "The node votes for the next replica that asks."),
+    ("granted", "The Redis node votes for this replica."),
+    ("held", "The Redis node votes for another holder."),
+    ("free", "The Redis node votes for the next replica that asks."),
     (
         "quarantined",
-        "The node is new to the lock or was restarted. Its vote does not count until every grant that it may have forgotten has expired.",
+        "The Redis node is new to the lock or was restarted. Its vote does not count until every grant that it may have forgotten has expired.",
     ),
-    ("void, unknown", "The node did not answer, or its answer does not count. The column Error says why."),
+    ("void, unknown", "The Redis node did not answer, or its answer does not count. The column Error says why."),
 ];
 
 /// What the page shows in addition to the report.
@@ -134,7 +135,7 @@ fn write_status(text: &mut String, report: &Report, frame: &Frame) {
     let _ = writeln!(text, "<h2>This replica</h2>\n<p>{}: {}</p>", escape(&report.identity), escape(&report.reason));
     let _ = writeln!(
         text,
-        "<h2>Nodes</h2>\n<p>{} of {} answer, {} are required</p>\n<table>\n<thead><tr><th scope=\"col\">Node</th>\
+        "<h2>Redis nodes</h2>\n<p>{} of {} answer, {} are required</p>\n<table>\n<thead><tr><th scope=\"col\">Address</th>\
          <th scope=\"col\">Vote</th><th scope=\"col\">Lease</th><th scope=\"col\">Latency</th>\
          <th scope=\"col\">Error</th></tr></thead>\n<tbody>",
         report.quorum.reachable,
@@ -181,7 +182,7 @@ fn write_changes(text: &mut String, identity: &str, frame: &Frame) {
         return;
     }
     text.push_str(
-        "<table>\n<thead><tr><th scope=\"col\">Time</th><th scope=\"col\">Change</th></tr></thead>\n<tbody>\n",
+        "<table>\n<thead><tr><th scope=\"col\">Seen at</th><th scope=\"col\">Change</th></tr></thead>\n<tbody>\n",
     );
     for past in &frame.changes {
         let numbered = |token: Option<u64>| token.map(|token| format!(" (token {token})")).unwrap_or_default();
@@ -194,7 +195,10 @@ fn write_changes(text: &mut String, identity: &str, frame: &Frame) {
                 Some(holder) => format!("{} holds the lock{}", subject(holder), numbered(*token)),
                 None => "a program that is not redleader holds the lock".to_owned(),
             },
-            Change::Holder(None, _) => "nobody holds the lock".to_owned(),
+            Change::Holder(None, token @ Some(_)) => {
+                format!("another replica led for a short time{}", numbered(*token))
+            }
+            Change::Holder(None, None) => "nobody holds the lock".to_owned(),
         };
         // Writing to a String cannot fail.
         let _ = writeln!(
@@ -218,7 +222,7 @@ fn plain_time(rfc3339: &str) -> String {
 
 fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
+    for character in line(text, MAX_BYTES).chars() {
         match character {
             '&' => escaped.push_str("&amp;"),
             '<' => escaped.push_str("&lt;"),

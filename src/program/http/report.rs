@@ -10,7 +10,7 @@ use crate::clock::{Moment, millis};
 use crate::driver::watch::Watch;
 use crate::wall;
 use redleader_core::leadership::{Holder, Leadership, NodeView};
-use redleader_core::name::{Identity, Replica};
+use redleader_core::name::Replica;
 use redleader_core::reply::Token;
 
 /// The version of this form. A version may get new fields, and never loses one.
@@ -35,8 +35,8 @@ impl Reporter {
     }
 
     /// Who reports.
-    pub(super) const fn identity(&self) -> &Identity {
-        &self.replica.identity
+    pub(super) const fn replica(&self) -> &Replica {
+        &self.replica
     }
 }
 

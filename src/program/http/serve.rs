@@ -14,7 +14,6 @@ use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
-use rustix::process::{Resource, Rlimit, geteuid, getrlimit, setrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::watch;
@@ -23,11 +22,10 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::answer::line;
 use super::connection::{Activity, Answer, Connections, TrackedSocket};
+use super::files::MAX_CONNECTIONS;
 use super::listener::{Listener, Socket};
+use super::peer::Peer;
 use crate::clock;
-
-/// How many connections may be open at a time.
-pub const MAX_CONNECTIONS: usize = 1024;
 
 /// The longest head of a request. It is also the smallest limit that hyper accepts.
 const MAX_HEAD_BYTES: usize = 8 * 1024;
@@ -70,20 +68,17 @@ pub async fn serve(listener: Listener, router: Router, shutdown: impl Future<Out
     serve_within(Limits::REAL, listener, router, shutdown).await
 }
 
-/// Raises the limit of open files to [`MAX_CONNECTIONS`] plus `others`, as far as the hard limit allows. Otherwise HTTP
-/// clients could use up the files that the election needs for its nodes. The limit is not raised further, as a child
-/// inherits it.
+/// As [`serve`], with another limit of connections.
 ///
 /// # Errors
-/// When the system refuses, which it should not do below the hard limit.
-pub fn raise_open_files(others: u64) -> io::Result<()> {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let wanted = MAX_CONNECTIONS as u64 + others;
-    let wanted = maximum.map_or(wanted, |maximum| wanted.min(maximum));
-    if current.is_some_and(|current| current < wanted) {
-        setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum })?;
-    }
-    Ok(())
+/// When the socket cannot be registered with the runtime.
+pub async fn serve_at_most(
+    connections: usize,
+    listener: Listener,
+    router: Router,
+    shutdown: impl Future<Output = ()>,
+) -> io::Result<()> {
+    serve_within(Limits { connections, ..Limits::REAL }, listener, router, shutdown).await
 }
 
 pub(super) async fn serve_within(
@@ -107,7 +102,8 @@ pub(super) async fn serve_within(
             () = &mut shutdown => break,
             Some(_) = tasks.join_next() => connections.remove_ended(),
             _ = rounds.tick() => connections.close_stuck(clock::now(), limits.head, limits.stall),
-            accepted = socket.accept() => match accepted {
+            // A connection that was closed has its file until its task has ended.
+            accepted = socket.accept(), if tasks.len() <= limits.connections => match accepted {
                 Ok(accepted) => {
                     if connections.len() >= limits.connections {
                         connections.close_longest_idle();
@@ -175,15 +171,6 @@ impl BoundSocket {
     }
 }
 
-/// Whether the client may send requests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Peer {
-    /// Every client on TCP; on a unix socket this process's user and root.
-    Allowed,
-    /// Another user on a unix socket.
-    OtherUser,
-}
-
 async fn serve_connection(accepted: Accepted, router: Router, activity: Activity, ended: watch::Receiver<()>) {
     match accepted {
         Accepted::Tcp(socket) => {
@@ -192,9 +179,7 @@ async fn serve_connection(accepted: Accepted, router: Router, activity: Activity
             serve_on(socket, Peer::Allowed, router, activity, ended).await;
         }
         Accepted::Unix(socket) => {
-            let is_allowed = |uid| uid == 0 || uid == geteuid().as_raw();
-            let is_ours = socket.peer_cred().is_ok_and(|peer| is_allowed(peer.uid()));
-            let peer = if is_ours { Peer::Allowed } else { Peer::OtherUser };
+            let peer = Peer::of(&socket);
             serve_on(socket, peer, router, activity, ended).await;
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::StatusCode;
+use axum::http::{HeaderValue, StatusCode};
 use axum::response::Response;
 use futures_util::FutureExt as _;
 use futures_util::stream;
@@ -16,6 +16,7 @@ use super::answer::{line, respond};
 use super::report::{Report, Reporter};
 use crate::clock::BootTimer;
 use crate::driver::watch::Watch;
+use crate::program::lines::Lines;
 
 /// How many streams may be open at a time. Each holds a timer and a connection until its client closes it.
 pub(super) const MAX_STREAMS: usize = 64;
@@ -38,7 +39,10 @@ pub(super) fn answer(watch: &Watch, reporter: &Reporter, streams: &Arc<Semaphore
         let text = feed.next().await?;
         Some((Ok::<_, Infallible>(text), feed))
     });
-    respond(StatusCode::OK, "text/event-stream", Body::from_stream(events))
+    let mut response = respond(StatusCode::OK, "text/event-stream", Body::from_stream(events));
+    // Otherwise nginx holds events back until its buffer is full.
+    response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
+    response
 }
 
 struct Feed {
@@ -72,7 +76,6 @@ impl Feed {
 
     fn event(&self) -> String {
         let report = Report::current(&self.reporter, &self.watch);
-        let json = serde_json::to_string(&report).expect("a struct of texts and numbers is always JSON");
-        format!("data: {json}\n\n")
+        format!("data: {}\n", Lines::json(&report))
     }
 }

@@ -9,8 +9,9 @@ use tokio::task::JoinHandle;
 use tokio::time::{interval, timeout};
 
 use super::connection::Activity;
+use super::peer::Peer;
 use super::report::HolderKind;
-use super::serve::{Limits, Peer, serve_on, serve_within};
+use super::serve::{Limits, serve_on, serve_within};
 use super::*;
 use crate::clock;
 use crate::driver::requests::{Requests, Taken};

@@ -55,6 +55,7 @@ pub(super) struct ContainerStatus {
 #[serde(default)]
 struct State {
     running: Option<IgnoredAny>,
+    waiting: Option<Waiting>,
     terminated: Option<Terminated>,
 }
 
@@ -62,6 +63,21 @@ struct State {
 #[serde(default, rename_all = "camelCase")]
 struct Terminated {
     exit_code: i32,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+struct Waiting {
+    reason: String,
+    message: Option<String>,
+}
+
+impl ContainerStatus {
+    /// Why the container does not start, if the kubelet explains it.
+    pub(super) fn obstacle(&self) -> Option<String> {
+        let Waiting { reason, message } = self.state.waiting.as_ref()?;
+        Some(format!("container {}: {reason}: {}", self.name, message.as_ref()?))
+    }
 }
 
 impl PodSpec {

@@ -99,6 +99,12 @@ impl Pod {
         self.spec.app(&statuses.collect::<Vec<_>>())
     }
 
+    /// Why containers do not start.
+    pub(super) fn obstacles(&self) -> impl Iterator<Item = String> {
+        let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
+        statuses.filter_map(ContainerStatus::obstacle)
+    }
+
     /// Whether a container has been restarted, init containers apart.
     pub(super) fn has_restarted(&self) -> bool {
         self.status.container_statuses.iter().any(|container| container.restart_count > 0)

@@ -51,6 +51,15 @@ impl fmt::Display for Workload {
     }
 }
 
+/// What a holder lacks to be a Ready pod of the newest revision.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Lack {
+    /// In one line.
+    pub(crate) reason: String,
+    /// The holder belongs to another workload or cluster, and all pods of this workload are of its newest revision.
+    pub(crate) is_elsewhere: bool,
+}
+
 /// The parts of a Deployment or StatefulSet that are read.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -71,8 +80,16 @@ struct Spec {
 #[serde(default, rename_all = "camelCase")]
 struct Status {
     observed_generation: i64,
+    replicas: i32,
     updated_replicas: i32,
     update_revision: String,
+}
+
+impl Controller {
+    fn is_rolled_out(&self) -> bool {
+        let Status { replicas, updated_replicas, .. } = self.status;
+        updated_replicas > 0 && updated_replicas == replicas
+    }
 }
 
 impl Workload {
@@ -88,7 +105,7 @@ impl Workload {
         is_object_name(name).then(|| Self { kind, name: name.to_owned() })
     }
 
-    /// The missing ones of the rights that [`Workload::missing`] needs, in one line; `None`: none is missing, or the API
+    /// The missing ones of the rights that `wait` needs, in one line; `None`: none is missing, or the API
     /// server does not answer.
     pub async fn missing_rights(&self, api: &Api) -> Option<String> {
         rights::missing_rules(api, &self.rights()).await.unwrap_or_default()
@@ -103,42 +120,51 @@ impl Workload {
         }
     }
 
-    /// What `holder` lacks to be a Ready pod of the newest revision, in one line; `None`: nothing.
+    /// What `holder` lacks to be a Ready pod of the newest revision; `None`: nothing.
     ///
     /// # Errors
     /// When the API server does not answer, or refuses.
-    pub async fn missing(&self, api: &Api, holder: &str) -> Result<Option<String>, Failure> {
+    pub(crate) async fn missing(&self, api: &Api, holder: &str) -> Result<Option<Lack>, Failure> {
         match tokio::time::timeout(REQUEST_LIMIT, self.look(api, holder)).await {
             Ok(missing) => missing,
             Err(_) => Err(Failure::timeout(&format!("get {self}"), REQUEST_LIMIT)),
         }
     }
 
-    async fn look(&self, api: &Api, holder: &str) -> Result<Option<String>, Failure> {
+    async fn look(&self, api: &Api, holder: &str) -> Result<Option<Lack>, Failure> {
         let namespace = api.namespace();
+        let lack = |reason| Lack { reason, is_elsewhere: false };
         let workload: Option<Controller> = match self.kind {
             WorkloadKind::Deployment => api.objects::<Deployment>(Some(namespace)).find(&self.name).await?,
             WorkloadKind::StatefulSet => api.objects::<StatefulSet>(Some(namespace)).find(&self.name).await?,
         };
         let Some(workload) = workload else {
-            return Ok(Some(format!("there is no {self} in namespace {namespace}")));
+            return Ok(Some(lack(format!("there is no {self} in namespace {namespace}"))));
+        };
+        if workload.status.observed_generation < workload.metadata.generation.unwrap_or_default() {
+            return Ok(Some(lack(format!("Kubernetes has not yet processed the last change of {self}"))));
+        }
+        let stranger = |place: String| {
+            let is_elsewhere = workload.is_rolled_out();
+            let rollout = if is_elsewhere { "" } else { ", and the rollout is not complete" };
+            Ok(Some(Lack { reason: format!("the holder {holder} is not a pod {place}{rollout}"), is_elsewhere }))
         };
         let pod = if is_object_name(holder) {
             api.objects::<v1::Pod>(Some(namespace)).find::<Pod>(holder).await?
         } else {
             None
         };
-        let Some(pod) = pod else {
-            return Ok(Some(format!(
-                "the holder {holder} is not a pod in namespace {namespace}: a replica's identity has to be its pod's name"
-            )));
-        };
+        let Some(pod) = pod else { return stranger(format!("in namespace {namespace}")) };
         // Its metadata is all that is read of it, as of a pod.
         let set = match pod.controller().filter(|owner| owner.kind == "ReplicaSet") {
             Some(owner) => api.objects::<ReplicaSet>(Some(namespace)).find::<Pod>(&owner.name).await?,
             None => None,
         };
-        Ok(self.obstacle(&workload, (holder, &pod), set.as_ref(), crate::wall::now()))
+        let owned = if self.kind == WorkloadKind::Deployment { set.as_ref() } else { Some(&pod) };
+        if owned.and_then(Pod::controller).map(|owner| &owner.uid) != workload.metadata.uid.as_ref() {
+            return stranger(format!("of {self}"));
+        }
+        Ok(self.obstacle(&workload, (holder, &pod), set.as_ref(), crate::wall::now()).map(lack))
     }
 
     /// `set`: the ReplicaSet that controls the pod.
@@ -149,14 +175,6 @@ impl Workload {
         set: Option<&Pod>,
         now: SystemTime,
     ) -> Option<String> {
-        if workload.status.observed_generation < workload.metadata.generation.unwrap_or_default() {
-            return Some(format!("Kubernetes has not yet processed the last change of {self}"));
-        }
-        let owner =
-            if self.kind == WorkloadKind::Deployment { set.and_then(Pod::controller) } else { pod.controller() };
-        if owner.map(|owner| &owner.uid) != workload.metadata.uid.as_ref() {
-            return Some(format!("the holder {holder} is not a pod of {self}"));
-        }
         let paused = if workload.spec.paused { ", and the rollout is paused" } else { "" };
         let is_newest = match self.kind {
             WorkloadKind::Deployment => {
@@ -174,7 +192,8 @@ impl Workload {
             return Some(format!("the holder {holder} is being deleted"));
         }
         let Some(ready) = pod.ready().filter(|ready| ready.status == "True") else {
-            let why = pod.ready().and_then(|ready| ready.message.as_deref()).unwrap_or_default();
+            let why = pod.ready().and_then(|ready| ready.message.clone());
+            let why = why.into_iter().chain(pod.obstacles()).collect::<Vec<_>>().join("; ");
             let separator = if why.is_empty() { "" } else { ": " };
             return Some(format!("the holder {holder} is not Ready{separator}{why}"));
         };

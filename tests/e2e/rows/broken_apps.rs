@@ -76,7 +76,7 @@ fn has(pod: &Value, app: &str) -> bool {
 /// Whether it was accepted.
 fn happen(release: &Release<'_>, mode: &Mode, event: &str, pod: &str) -> bool {
     match event {
-        "resign" => release.exec(pod, mode.container, &[mode.binary, "resign"]).status.success(),
+        "resign" => release.exec(pod, mode.container, &[mode.binary, "resign", "--timeout=0s"]).status.success(),
         "deletion" => {
             release.cluster.request("DELETE", &release.pod_path(pod), "").is_some_and(|(code, _)| code == 200)
         }

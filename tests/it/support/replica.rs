@@ -338,6 +338,8 @@ impl Replica {
     fn control_command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.binary);
         command.args(args).args(["--control", &self.control()]);
+        // As in a wrapped program, `resign` then does not wait: tests watch the hand-over themselves.
+        command.env("REDLEADER_OWN_CONTROL", self.control());
         command
     }
 

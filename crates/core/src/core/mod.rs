@@ -229,6 +229,21 @@ impl Core {
                 self.eligibility.draining = true;
                 self.cancel_attempt(now);
             }
+            Request::Undrain => {
+                self.eligibility.draining = false;
+                // A pause after a failure stays.
+                let reason = self.belief().map_or(self.lock.last_step_down, |belief| belief.stepping_down);
+                if reason == Some(StepDown::Resign) {
+                    self.eligibility.barred_until = now;
+                }
+                self.look_soon(now);
+            }
+            Request::Look => {
+                let stands_back = self.eligibility.draining || self.stand_back_at(now).is_some();
+                if stands_back && matches!(self.phase, Phase::Waiting { .. }) {
+                    self.phase = Phase::Waiting { look_at: now };
+                }
+            }
             Request::Health(healthy) => self.handle_health(now, *healthy),
             Request::Shutdown => {
                 self.eligibility.shutdown = true;

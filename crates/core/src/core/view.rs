@@ -5,9 +5,16 @@ use super::phase::Phase;
 use crate::evidence::Evidence;
 use crate::leadership::{Belief, Leadership, NodeView, StandBack, State, Vote};
 use crate::moment::Moment;
+use crate::name::Identity;
 use crate::reply::{Kind, NodeIndex, Token};
 
 impl Core {
+    /// Who this replica is.
+    #[must_use]
+    pub const fn identity(&self) -> &Identity {
+        &self.config.identity
+    }
+
     /// Everything that this replica knows about the lock.
     #[must_use]
     pub fn leadership(&self) -> Leadership {

@@ -12,7 +12,7 @@ pub(super) enum DemoError {
     /// There is no server program to start nodes with.
     #[error(
         "neither redis-server nor valkey-server is on the PATH: install one (apt-get install redis-server, dnf install \
-         valkey, brew install redis), or use running nodes with --redis"
+         valkey, brew install redis), or use running Redis nodes with --redis"
     )]
     NoServer,
     /// Too few of the given nodes can vote.
@@ -24,7 +24,7 @@ pub(super) enum DemoError {
         all: usize,
         /// The votes that a leader needs.
         required: usize,
-        /// One line for each of the other nodes.
+        /// What is wrong with each of the other nodes.
         faults: String,
     },
     /// Something did not happen in time.

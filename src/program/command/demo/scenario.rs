@@ -60,7 +60,7 @@ impl<'a> Scenario<'a> {
     pub(super) async fn run(mut self) -> Result<(), DemoError> {
         let version = env!("CARGO_PKG_VERSION");
         self.screen
-            .title(format_args!("redleader {version}: electing one leader among three replicas, over three nodes"))?;
+            .title(format_args!("redleader {version}: electing one leader among three replicas, over Redis nodes"))?;
         self.start_nodes().await?;
         self.elect().await?;
         self.hand_over().await?;
@@ -69,7 +69,7 @@ impl<'a> Scenario<'a> {
             self.lose_a_node().await?;
             self.recover_the_node().await?;
         } else {
-            self.screen.section("A node fails: not shown")?;
+            self.screen.section("A Redis node fails: not shown")?;
             self.screen.print("The demo does not stop nodes that were given with --redis.")?;
         }
         self.show_tokens()?;
@@ -93,10 +93,10 @@ impl<'a> Scenario<'a> {
             return Err(no_quorum(&seen));
         }
         let names: Vec<&str> = seen.nodes.iter().map(|node| node.node.as_str()).collect();
-        self.screen.section("Nodes")?;
+        self.screen.section("Redis nodes")?;
         match server {
             Some(server) => {
-                self.screen.print(format_args!("Three empty nodes are running ({server}):"))?;
+                self.screen.print(format_args!("Three empty Redis nodes are running ({server}):"))?;
             }
             None => {
                 self.screen.print(format_args!("{} of {} nodes answer:", seen.reachable(), names.len()))?;
@@ -201,7 +201,7 @@ impl<'a> Scenario<'a> {
     }
 
     async fn lose_a_node(&mut self) -> Result<(), DemoError> {
-        self.screen.section("A node fails")?;
+        self.screen.section("A Redis node fails")?;
         let leader = self.leader();
         let node = self.processes.kill_node(FAILED).await?;
         self.screen.print(format_args!("{node} was killed. Two of three nodes are left, which is a quorum."))?;
@@ -223,7 +223,7 @@ impl<'a> Scenario<'a> {
     }
 
     async fn recover_the_node(&mut self) -> Result<(), DemoError> {
-        self.screen.section("The node restarts")?;
+        self.screen.section("The Redis node restarts")?;
         let leader = self.leader();
         let node = self.processes.nodes[FAILED].url.name();
         self.processes.restart_node(FAILED).await?;
@@ -450,7 +450,7 @@ fn no_quorum(seen: &Observation) -> DemoError {
     for node in &seen.nodes {
         if let (Some(_), Some(advice)) = (node.error, node.advice()) {
             // Writing to a String cannot fail.
-            let _ = write!(faults, "\n  {}: {advice}", node.node);
+            let _ = write!(faults, "; {}: {advice}", node.node);
         }
     }
     DemoError::NoQuorum { reachable: seen.reachable(), all: seen.nodes.len(), required: seen.quorum(), faults }

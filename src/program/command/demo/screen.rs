@@ -4,7 +4,11 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
+use serde_json::json;
+
 use super::error::DemoError;
+use crate::program::config::Output;
+use crate::program::lines::{self, Lines, MAX_BYTES};
 
 const BOLD: &str = "\x1b[1m";
 const GREEN: &str = "\x1b[32m";
@@ -16,7 +20,7 @@ const CLEAR_LINE: &str = "\r\x1b[2K";
 /// Standard output.
 pub(super) struct Screen {
     is_terminal: bool,
-    is_coloured: bool,
+    is_json: bool,
     has_countdown: bool,
     /// The last second that was printed, where a countdown has one line per second.
     second: Option<u64>,
@@ -25,9 +29,10 @@ pub(super) struct Screen {
 
 impl Screen {
     /// `plain`: without colours and cursor movement, even on a terminal.
-    pub(super) fn new(plain: bool) -> Self {
-        let is_terminal = io::stdout().is_terminal() && !plain;
-        Self { is_terminal, is_coloured: is_terminal, has_countdown: false, second: None, section: 0 }
+    pub(super) fn new(plain: bool, output: Output) -> Self {
+        let is_json = output == Output::Json;
+        let is_terminal = io::stdout().is_terminal() && !plain && !is_json;
+        Self { is_terminal, is_json, has_countdown: false, second: None, section: 0 }
     }
 
     /// A line before the first section.
@@ -61,7 +66,7 @@ impl Screen {
             return write(format_args!("{CLEAR_LINE}{DIM}{text}{RESET}"));
         }
         let second = left.as_secs();
-        if self.second.replace(second) == Some(second) {
+        if self.is_json || self.second.replace(second) == Some(second) {
             return Ok(());
         }
         write(format_args!("{text}\n"))
@@ -78,7 +83,12 @@ impl Screen {
 
     fn line(&mut self, colour: &str, text: impl Display) -> Result<(), DemoError> {
         self.clear();
-        if self.is_coloured && !colour.is_empty() {
+        let text = lines::line(&text.to_string(), MAX_BYTES);
+        if self.is_json {
+            let line = json!({"schema": 1, "step": self.section, "message": text.trim_start()});
+            return if text.is_empty() { Ok(()) } else { write(Lines::json(&line)) };
+        }
+        if self.is_terminal && !colour.is_empty() {
             return write(format_args!("{colour}{text}{RESET}\n"));
         }
         write(format_args!("{text}\n"))

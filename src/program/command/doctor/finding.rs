@@ -52,7 +52,7 @@ macro_rules! problems {
                 match self {
                     Self::Void(Kind::SameNode) => "one server has one vote, since two votes could elect two leaders",
                     Self::Void(Kind::Clock) => "it has no vote, or fencing tokens could decrease after a loss of data",
-                    Self::Void(_) => "it has no vote, so the quorum tolerates one failure less",
+                    Self::Void(_) => "no vote from there, so fewer of the other Redis nodes may fail",
                     $(Self::$name => $cost,)*
                 }
             }
@@ -115,16 +115,16 @@ problems! {
         "check the clock of that machine, or raise --clock-margin on all replicas";
     /// One or two nodes.
     FewNodes "few-nodes" Warning
-        "if one node fails, there is no leader"
-        "use 3 nodes to tolerate 1 failure, 5 to tolerate 2";
+        "if one Redis node fails, there is no leader"
+        "use 3 Redis nodes to tolerate 1 failure, 5 to tolerate 2";
     /// An even number of nodes.
     EvenNodes "even-nodes" Warning
         "the last node adds cost, but no tolerance for failures"
-        "use 3 nodes to tolerate 1 failure, 5 to tolerate 2";
+        "use 3 Redis nodes to tolerate 1 failure, 5 to tolerate 2";
     /// All nodes are on one host.
     OneHost "one-host" Warning
         "if the host fails, there is no leader"
-        "run the nodes on different machines";
+        "run the Redis nodes on different machines";
     /// Replicas cannot publish or receive releases.
     Channel "channel" Warning
         "a hand-over takes up to ttl/2 instead of milliseconds"
@@ -156,7 +156,7 @@ problems! {
     /// The node has no vote yet.
     Quarantined "quarantined" Warning
         "its vote does not count yet, since it may have forgotten a grant"
-        "wait, and restart nodes one at a time";
+        "wait, and restart Redis nodes one at a time";
     /// The Kubernetes API does not answer.
     Kubernetes "kubernetes" Warning
         "leadership works, but is not published in Kubernetes"
@@ -165,6 +165,13 @@ problems! {
     Rights "rights" Warning
         "leadership works, but is not published in Kubernetes"
         "add them to the Role of the service account";
+}
+
+impl Problem {
+    /// Whether the node cannot vote for a new leader until somebody mends it.
+    pub(super) const fn takes_vote(self) -> bool {
+        matches!(self, Self::Void(_) | Self::Memory | Self::NoExpiry)
+    }
 }
 
 /// A problem that was found: what, where, its effect, and its fix.
@@ -184,7 +191,17 @@ pub(super) struct Finding {
 impl Finding {
     /// A problem of one node.
     pub(super) fn at(node: &str, problem: Problem, what: impl Into<String>) -> Self {
+        let what = what.into();
+        // The error of a dial begins with the address, which often is the name.
+        let what = what.strip_prefix(&format!("{node}: ")).unwrap_or(&what);
         Self { nodes: vec![node.to_owned()], ..Self::of_all(problem, what) }
+    }
+
+    /// Corrects the effect of a lost vote, where too few are left.
+    pub(super) const fn without_quorum(&mut self) {
+        if self.problem.takes_vote() {
+            self.cost = "no vote from there, and too few are left: no leader can be elected";
+        }
     }
 
     /// A problem of all nodes together.

@@ -6,6 +6,7 @@ use crate::clock;
 use crate::program::command::doctor::examine::ExaminedNode;
 use crate::program::command::doctor::finding::{Finding, Severity};
 use crate::program::command::doctor::report::{Report, server};
+use crate::program::lines::Lines;
 use redleader_core::reply::quorum;
 
 #[derive(Serialize)]
@@ -77,7 +78,7 @@ struct JsonFinding<'a> {
     acl: Option<&'a [String]>,
 }
 
-pub(super) fn json(report: &Report<'_>) -> String {
+pub(super) fn json(report: &Report<'_>) -> Lines {
     let timing = &report.target.timing;
     let json = JsonReport {
         schema: 1,
@@ -104,7 +105,7 @@ pub(super) fn json(report: &Report<'_>) -> String {
         nodes: report.nodes.iter().map(node).collect(),
         findings: report.findings.iter().map(finding).collect(),
     };
-    serde_json::to_string(&json).expect("a struct with text keys always has a JSON form")
+    Lines::json(&json)
 }
 
 fn node(node: &ExaminedNode) -> Node<'_> {

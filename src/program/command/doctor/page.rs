@@ -1,25 +1,27 @@
 //! The report of `doctor` as text for a terminal.
 
-use std::fmt::Write as _;
-
 use crate::program::command::doctor::examine::ExaminedNode;
 use crate::program::command::doctor::finding::{Finding, Severity};
 use crate::program::command::doctor::report::{Report, server};
 use crate::program::command::doctor::units::{millis, signed_percent, signed_seconds};
-use crate::program::command::layout::{WIDTH, count, first_column, label, wrap};
-use crate::program::printable;
-use redleader_core::reply::quorum;
+use crate::program::command::layout::{WIDTH, count, label, row, wrap};
+use crate::program::lines::Lines;
 use redleader_core::timing::{Percent, Short, Timing};
 
 /// Room for a node's name beside its numbers.
 const NAME_WIDTH: usize = 29;
 
-pub(super) fn text(report: &Report<'_>) -> String {
-    let mut out = String::new();
+pub(super) fn text(report: &Report<'_>) -> Lines {
+    let mut out = Lines::default();
     label(&mut out, "lock", report.target.lock.as_str());
     let nodes = report.nodes.len();
-    let (required, tolerated) = (quorum(nodes), nodes - quorum(nodes));
-    label(&mut out, "quorum", &format!("{required} of {nodes} nodes; {tolerated} may fail"));
+    let (required, voters) = (report.seen.quorum(), report.seen.voters());
+    let spare = match voters.checked_sub(required) {
+        None => "no quorum".to_owned(),
+        Some(0) => "none of them may fail".to_owned(),
+        Some(spare) => format!("{spare} may fail"),
+    };
+    label(&mut out, "quorum", &format!("{voters} of {nodes} Redis nodes can vote, {required} required; {spare}"));
     label(&mut out, "leader", &report.seen.holder().map_or_else(|| report.seen.summary(), |holder| holder.title()));
     for (name, line) in timing(&report.target.timing) {
         label(&mut out, name, &line);
@@ -28,28 +30,39 @@ pub(super) fn text(report: &Report<'_>) -> String {
         let verdict = if change.is_safe() { "safe in one rolling update" } else { "not safe" };
         label(&mut out, "next", &format!("{change}; {} in total: {verdict}", count(change.nodes, "node")));
     }
-    // Writing to a String cannot fail, here and below.
-    let _ = writeln!(out, "\n{:NAME_WIDTH$} {:<14} {:>9} {:>11} {:>11}", "NODE", "SERVER", "LATENCY", "CLOCK", "RATE");
+    out.push("");
+    let heads = format!("{:<14} {:>9} {:>11} {:>11}", "SERVER", "LATENCY", "CLOCK", "RATE");
+    row(&mut out, "REDIS NODE", NAME_WIDTH, &heads);
     for node in &report.nodes {
         line(&mut out, node);
     }
-    if report.nodes.iter().all(|node| node.clock.is_none_or(|clock| clock.rate.is_none())) {
-        wrap(&mut out, "", "", "Clock rates were not measured: use a longer --for (default 30s).");
+    if voters > 0 && report.nodes.iter().all(|node| node.clock.is_none_or(|clock| clock.rate.is_none())) {
+        wrap(&mut out, "", "", "Clock rates were not measured: use a longer --for.");
     }
-    let _ = writeln!(out);
+    out.push("");
     for finding in &report.findings {
         add_finding(&mut out, finding, nodes);
     }
-    let of = |severity| report.findings.iter().filter(|finding| finding.severity == severity).count();
-    let (refused, warnings) = (of(Severity::Refused), of(Severity::Warning));
-    let _ = match (refused, warnings) {
-        (0, 0) => writeln!(out, "No problems found."),
-        (0, _) => writeln!(out, "Usable, with {}.", count(warnings, "warning")),
-        (_, _) => {
-            writeln!(out, "Not usable: {}, {}.", count(refused, "error"), count(warnings, "warning"))
-        }
-    };
+    out.push(verdict(report));
     out
+}
+
+fn verdict(report: &Report<'_>) -> String {
+    let (errors, warnings): (Vec<_>, Vec<_>) =
+        report.findings.iter().partition(|finding| finding.severity == Severity::Refused);
+    let warned = count(warnings.len(), "warning");
+    let both = format!("{}, {warned}", count(errors.len(), "error"));
+    if report.seen.voters() < report.seen.quorum() {
+        format!("Not usable: {both}. No leader can be elected.")
+    } else if errors.iter().any(|error| !error.problem.takes_vote()) {
+        format!("Not usable: {both}.")
+    } else if !errors.is_empty() {
+        format!("Needs repair: {both}. A quorum is left, so the election works.")
+    } else if !warnings.is_empty() {
+        format!("Usable, with {warned}.")
+    } else {
+        "No problems found.".to_owned()
+    }
 }
 
 /// The relations of protocol rule 21. They hold, since a configuration that breaks one is invalid.
@@ -70,53 +83,55 @@ fn timing(timing: &Timing) -> Vec<(&'static str, String)> {
     ]
 }
 
-fn line(out: &mut String, node: &ExaminedNode) {
+fn line(out: &mut Lines, node: &ExaminedNode) {
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     let info = node.facts.as_ref().ok().and_then(|facts| facts.info.as_ref().ok());
     let server = or_dash(info.and_then(server));
     let latency = or_dash(node.clock.map(|clock| millis(clock.round_trip)));
     let offset = or_dash(node.clock.map(|clock| signed_seconds(clock.beside_others)));
     let rate = or_dash(node.clock.and_then(|clock| clock.rate).map(|(rate, _)| signed_percent(rate)));
-    first_column(out, &node.name, NAME_WIDTH);
-    let _ = writeln!(out, " {server:<14} {latency:>9} {offset:>11} {rate:>11}");
+    row(out, &node.name, NAME_WIDTH, &format!("{server:<14} {latency:>9} {offset:>11} {rate:>11}"));
 }
 
-fn add_finding(out: &mut String, finding: &Finding, all: usize) {
+fn add_finding(out: &mut Lines, finding: &Finding, all: usize) {
     let place = match finding.nodes.len() {
         0 => String::new(),
-        nodes if nodes == all && all > 1 => "all nodes: ".to_owned(),
+        nodes if nodes == all && all > 1 => "all Redis nodes: ".to_owned(),
         _ => format!("{}: ", finding.nodes.join(", ")),
     };
     let word = match finding.severity {
         Severity::Refused => "ERROR    ",
         Severity::Warning => "WARNING  ",
     };
-    wrap(out, word, "  ", &format!("{place}{}", printable(&finding.what)));
+    // Indented further than the lines below, so that words of a server cannot pass for one of those.
+    wrap(out, word, "         ", &format!("{place}{}", finding.what));
     wrap(out, "  Effect: ", "    ", finding.cost);
     wrap(out, "  Fix: ", "    ", &finding.remedy);
     if let Some(acl) = &finding.acl {
         shell(out, acl);
     }
-    let _ = writeln!(out);
+    out.push("");
 }
 
 /// A command to copy into a shell, broken into lines with a backslash.
-fn shell(out: &mut String, words: &[String]) {
+fn shell(out: &mut Lines, words: &[String]) {
     let mut line = "    redis-cli".to_owned();
     for word in words {
         let word = if word.bytes().all(|b| b.is_ascii_alphanumeric() || b"+:._-/".contains(&b)) {
             word.clone()
         } else {
-            format!("'{}'", word.replace('\'', r"'\''"))
+            // fish reads a backslash as an escape even between single quotes.
+            let parts = word.split('\\').map(|part| format!("'{}'", part.replace('\'', r"'\''")));
+            parts.collect::<Vec<_>>().join(r"\\")
         };
         if line.chars().count() + word.chars().count() + 3 > WIDTH {
-            let _ = writeln!(out, "{line} \\");
+            out.push(format_args!("{line} \\"));
             "     ".clone_into(&mut line);
         }
         line.push(' ');
         line.push_str(&word);
     }
-    let _ = writeln!(out, "{line}");
+    out.push(line);
 }
 
 #[cfg(test)]
@@ -128,7 +143,7 @@ mod tests {
         let words = ["ACL", "SETUSER", "o'neil", "~{a b}:redleader", "+pubsub|numsub"].map(str::to_owned);
         let mut many = words.to_vec();
         many.extend((0..30).map(|number| format!("+command{number}")));
-        let mut out = String::new();
+        let mut out = Lines::default();
         shell(&mut out, &many);
         assert!(
             out.starts_with("    redis-cli ACL SETUSER 'o'\\''neil' '~{a b}:redleader' '+pubsub|numsub' "),

@@ -59,7 +59,7 @@ async fn a_client_with_half_a_request_is_disconnected_and_an_idle_one_is_not() {
 #[tokio::test]
 async fn the_longest_idle_connection_is_closed_for_a_new_one() {
     // The clients are in this process too.
-    raise_open_files(MAX_CONNECTIONS as u64 + 1024).unwrap();
+    raise_open_files(2 * MAX_CONNECTIONS as u64 + 1024).unwrap();
     let server = Server::public(standby(), 60 * SECOND, Limits::REAL);
     let mut stream = server.connect().await;
     stream.write_all(b"GET /leader/stream HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
