@@ -96,7 +96,7 @@ impl From<NodeSettings> for Node {
 pub struct Nodes(Arc<[NodeSettings]>);
 
 impl Nodes {
-    /// Servers by their addresses, as in [`Node::new`]. One text may list several, with commas or line ends between them.
+    /// Servers by their addresses, as in [`Node::new`]. One text may list several, separated by commas or line ends.
     ///
     /// # Errors
     /// When the list is empty, an address is not valid, or a server is named twice.

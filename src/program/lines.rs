@@ -1,7 +1,7 @@
 //! Lines for logs, terminals and Kubernetes: the one place that escapes and cuts what is written.
 //!
-//! Any text may contain words of a server or another user. Here it loses the means to end a line, to command a terminal,
-//! and to hide or reverse other text.
+//! Any text may contain words of a server or another user. Here it loses the means to end a line, to command a
+//! terminal, and to hide or reverse other text.
 
 use std::borrow::Cow;
 use std::fmt::{self, Display};

@@ -198,8 +198,9 @@ fn mended_a_duration_with_two_readings_comes_with_both() {
 
 #[test]
 fn mended_words_may_be_in_any_case() {
-    let words = "ALLOW_UNSEEN_FAILOVER=True APP_DETECT=yes KUBE_LABEL=NO LOG_LEVEL=INFO LOG_FORMAT=Json PRIORITY=High TTL=8S \
-        STOP_SIGNAL=term ON_LOST=Signal=sigHup ON_EXIT=Restart STOP_TARGET=ALL LISTEN=Off CONTROL=OFF APP_READY=File:/a";
+    let words = "ALLOW_UNSEEN_FAILOVER=True APP_DETECT=yes KUBE_LABEL=NO LOG_LEVEL=INFO LOG_FORMAT=Json \
+        PRIORITY=High TTL=8S STOP_SIGNAL=term ON_LOST=Signal=sigHup ON_EXIT=Restart STOP_TARGET=ALL \
+        LISTEN=Off CONTROL=OFF APP_READY=File:/a";
     assert_eq!(complaints(&words.split(' ').filter_map(|word| word.split_once('=')).collect::<Vec<_>>()), "");
 }
 

@@ -75,14 +75,11 @@ impl Credentials {
             (self.source == Source::DecodedUrl).then_some("was percent-decoded, since a URL needs %25 for a `%`");
         let username = self.username.as_deref().and_then(secret::doubt);
         let doubts = [("password", password), ("user name", username), ("password", decoded)];
-        doubts.into_iter().find_map(|(name, doubt)| Some(format!("the {name} {}: is that right?", doubt?))).or_else(
-            || {
-                let is_alone = self.username.is_some() && self.password.is_none();
-                is_alone.then(|| {
-                    "there is a user name and no password: a password alone is redis://:PASSWORD@HOST".to_owned()
-                })
-            },
-        )
+        if let Some((name, Some(doubt))) = doubts.iter().find(|(_, doubt)| doubt.is_some()) {
+            return Some(format!("the {name} {doubt}: is that right?"));
+        }
+        let is_alone = self.username.is_some() && self.password.is_none();
+        is_alone.then(|| "there is a user name and no password: a password alone is redis://:PASSWORD@HOST".to_owned())
     }
 }
 
