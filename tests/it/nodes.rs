@@ -222,8 +222,8 @@ fn a_missing_right_is_told_at_the_connect() {
 #[test]
 fn a_full_server_is_no_wrong_password() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new().password("p"));
-    server.cli(&["CONFIG", "SET", "maxclients", "1"]);
-    let _held = server.client();
+    let mut held = server.client().unwrap();
+    held.call(&["CONFIG", "SET", "maxclients", "1"]).unwrap();
     for _ in 0..20 {
         assert_down(with_password(&server.url(), None, Password::Value(Secret::new("p"))), Kind::Maxclients);
     }
