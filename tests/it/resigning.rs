@@ -88,8 +88,8 @@ fn mended_two_replicas_can_resign_in_turn() {
 fn mended_resign_knows_its_successor_and_a_drain_can_be_taken_back() {
     let servers = Servers::start(1);
     let [leader, standby] = start(&servers, "job");
-    let listen = |count| servers[0].cli(&["CLIENT", "LIST"]).text().matches(" sub=1 ").count() == count;
-    eventually("both listen", SOON, || listen(2).then_some(()));
+    let listeners = || servers[0].cli(&["CLIENT", "LIST"]).text().matches(" sub=1 ").count();
+    eventually("both listen", SOON, || (listeners() == 2).then_some(()));
     // On a machine that stands still, an answer to the roll call is late and the request is accepted.
     let refused = eventually("an unknown successor is refused", SOON, || {
         let said = [&leader, &standby].map(|replica| typed(replica, "resign --to nosuch").stderr);
