@@ -66,6 +66,8 @@ fn the_page_shows_a_hand_over_without_a_reload() {
     assert!(said.contains(&new) || said.contains("nobody"), "a screen reader announces nothing: {said}");
 
     if setting("REDLEADER_PICTURES").is_some() {
+        let votes = || second.leader_json()["nodes"].to_string().matches("granted").count();
+        eventually("it has all votes", SOON, || (votes() == 3).then_some(()));
         for (name, dark) in [("status-light.png", false), ("status-dark.png", true)] {
             let page = browser.page(View { size: (1100, 400), dark, scripts: true });
             page.go(&url(second));
