@@ -62,7 +62,7 @@
 //! |---|---|
 //! | `crates/core` | `redleader-core`, the decisions: its front page has a map of its own |
 //! | `clock`, `alarm`, `wall`, `random` | the boot clock, alarms on it for any executor, wall time for people, random numbers |
-//! | `input`, `input/*` | files that people type and save, read by one set of rules |
+//! | `input`, `input/*` | values and files that people type and save, read by one set of rules |
 //! | `nodes`, `nodes/*` | addresses, connections, and the scripts that run on a node |
 //! | `driver`, `driver/*` | the loop around the core, its log, and the reader's side |
 //! | `election`, `election/*` | elections for Rust programs |

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
+use crate::support::resp::Client;
 use crate::support::{Judge, Output, Replica, ReplicaOptions, Servers, binary, boot_ms, eventually, figure};
 use crate::surfaces::ask;
 
@@ -152,4 +153,17 @@ fn mended_every_page_of_a_replica_says_for_how_long_it_stands_back() {
     assert!(waited.stdout.contains("no replica takes it"), "{waited:?}");
     let status = replica.command(&["status", "--lock", "job", "--redis", &urls, "--ttl", "3s"]);
     assert!(says(&status.stdout) && status.stdout.contains("r0: standby"), "{status:?}");
+}
+
+#[test]
+fn a_crowd_gets_no_roll_call() {
+    let servers = Servers::start(1);
+    let [leader] = start(&servers, "job");
+    let mut crowd: Vec<Client> = (0..101).map(|_| Client::tcp(&servers[0].address(), SOON).unwrap()).collect();
+    for listener in &mut crowd {
+        listener.call(&["SUBSCRIBE", "redleader:job"]).unwrap();
+    }
+    assert_eq!(typed(&leader, "resign --to nosuch --timeout 0s").code, 0);
+    let heard = [(); 2].map(|()| crowd[0].read().unwrap().list()[2].text());
+    assert!(!heard.iter().any(|message| message.starts_with("call ")), "the count, then the release: {heard:?}");
 }

@@ -7,6 +7,7 @@ use std::ffi::OsString;
 use clap::CommandFactory as _;
 
 use super::command::Cli;
+use crate::program::kubernetes::is_object_name;
 
 const COMMANDS: [&str; 3] = ["status", "wait", "doctor"];
 /// These are more likely a flag or its value.
@@ -43,6 +44,10 @@ fn position(arguments: &[OsString]) -> Option<usize> {
 
 /// Not a URL, an address with a port, a duration or `KIND/NAME`.
 fn is_name(word: &str) -> bool {
+    // As the charts name their locks.
+    if let Some((namespace, name)) = word.strip_prefix("redleader:").and_then(|rest| rest.split_once('/')) {
+        return is_object_name(namespace) && is_object_name(name);
+    }
     word.starts_with(|letter: char| letter.is_ascii_alphabetic())
         && word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
         && !DOUBTFUL.iter().any(|doubtful| doubtful.eq_ignore_ascii_case(word))
@@ -59,6 +64,8 @@ mod tests {
             ("status --watch my-job -o json", Some(3)),
             ("wait -o json --redis redis://a my.job", Some(6)),
             ("doctor --for=0s --allow-unseen-failover my_job", Some(4)),
+            ("status redleader:default/my-app", Some(2)),
+            ("status redleader:pass/word@host", None),
             ("run my-job", None),
             ("status one two", None),
             ("status --lock=one two", None),

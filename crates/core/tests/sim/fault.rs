@@ -435,8 +435,11 @@ impl World {
                 self.feed(slot, Feed::Request(Request::HandOver { to: identity(other), stand_back }));
             }
             Fault::Drain => {
-                self.candidates[slot].is_draining = true;
-                self.feed(slot, Feed::Request(Request::Drain));
+                // A second one takes the first back.
+                self.candidates[slot].is_draining ^= true;
+                let request = if self.candidates[slot].is_draining { Request::Drain } else { Request::Undrain };
+                self.feed(slot, Feed::Request(request));
+                self.feed(slot, Feed::Request(Request::Look));
             }
             Fault::Shutdown => {
                 self.candidates[slot].stopping_since.get_or_insert(self.now);

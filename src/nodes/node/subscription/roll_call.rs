@@ -16,6 +16,8 @@ use redleader_core::name::{Identity, LockName};
 const PATIENCE: Duration = Duration::from_millis(300);
 /// For all nodes: less than a client of the control socket waits.
 const LIMIT: Duration = Duration::from_secs(3);
+/// Every answer goes to every listener, so that a call costs a node the square of their number.
+const MAX_LISTENERS: usize = 100;
 
 /// The identities of all replicas, if `wanted` is surely not among them. `None`: it has answered, or some listener has
 /// not, as those of 0.3.0 and older never do.
@@ -38,6 +40,8 @@ pub(crate) async fn all_without(
 async fn call(wanted: &Identity, lock: &LockName, node: &NodeSettings) -> Option<BTreeSet<String>> {
     let budget = Budget::new(node.connect_timeout);
     let (_, place) = dial(&node.url, &node.tls, &mut Resolver::default(), budget).await.ok()?;
+    // An answer to no call counts them, and needs no further right.
+    publish(node, &place, &lock.channel(), "here 0 ").await.filter(|listeners| *listeners <= MAX_LISTENERS)?;
     let mut channels = Channels::open(node, &place).await.ok()?;
     channels.tell("SUBSCRIBE", std::slice::from_ref(lock)).await.ok()?;
     // The confirmation.
