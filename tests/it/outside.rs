@@ -218,7 +218,7 @@ fn urls() -> impl Strategy<Value = String> {
 
 #[test]
 fn random_urls_are_read_or_refused() {
-    all("node URLs", 3_000, &urls(), |text| entries::url(&text));
+    all("node URLs", 8_000, &urls(), |text| entries::url(&text));
     let parts = ["redis://a", "valkey://:p@b", "unix:/c", ",", " ", "\n", "\r", "\u{feff}", "# x", ":1"];
     all("lists of URLs", 1_000, &joined(&parts), |text| entries::url(&text));
 }
@@ -352,7 +352,7 @@ fn words() -> impl Strategy<Value = Vec<OsString>> {
 
 #[test]
 fn random_arguments_are_accepted_or_refused_by_name() {
-    all("command lines", 2_500, &words(), entries::config);
+    all("command lines", 4_000, &words(), entries::config);
 }
 
 /// The real program with a random environment. An invalid log level makes it exit.

@@ -14,7 +14,7 @@ const VALID_FOR: f64 = 7.2;
 const EXTEND_EVERY: f64 = 2.0;
 
 fn phases() -> u64 {
-    scale().pick(12, 120)
+    scale().pick(40, 120)
 }
 
 /// One leadership of the replica in a slot, in seconds since the beginning.

@@ -139,7 +139,7 @@ fn if_the_named_one_is_gone_another_leads_within_a_second() {
     let absent = ReplicaOptions::new("gone", "absent", &nodes.urls()).args(["--ttl", "4s"]).start();
     absent.wait_for_message("holder changed", 1, SOON);
     assert_eq!(absent.command(&["drain"]).code, 0);
-    let gaps: Vec<u64> = (0..scale().pick(6, 100)).map(|_| followed.resign(&["--to", "absent"]).1).collect();
+    let gaps: Vec<u64> = (0..scale().pick(10, 100)).map(|_| followed.resign(&["--to", "absent"]).1).collect();
     let longest = gaps.iter().copied().max().expect("gaps");
     figure(
         "who leads",
