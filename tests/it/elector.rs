@@ -144,6 +144,8 @@ fn two_electors_and_a_sidecar_never_work_at_one_time() {
     }
     figure("Elector", &format!("12 hand-overs among two electors and a sidecar, which led {led:?} times"));
     assert!(led[0] + led[1] > 0 && led[2] > 0, "{led:?}");
+    sidecar.term();
+    assert_eq!(sidecar.wait_exit(SOON), 0);
     let tracks = [diaries[0].track("e0"), diaries[1].track("e1"), sidecar.track()];
     Judge::check(&tracks).assert_clean("Elector");
 }

@@ -12,9 +12,9 @@ const TIMING: [&str; 4] = ["--ttl", "1s", "--node-timeout", "200ms"];
 /// Waits until a replica on these nodes gives a reason with these parts, and checks that all commands give the same
 /// reason. Returns it.
 #[track_caller]
-fn reason_everywhere(servers: &[Server], parts: &[&str]) -> String {
+fn reason_everywhere(servers: &[Server], timing: [&str; 4], parts: &[&str]) -> String {
     let urls: Vec<String> = servers.iter().map(Server::url).collect();
-    let replica = ReplicaOptions::new(LOCK, "a", &urls).args(TIMING).start();
+    let replica = ReplicaOptions::new(LOCK, "a", &urls).args(timing).start();
     let reason = eventually("/readyz gives the reason", SOON, || {
         let (status, line) = replica.readyz();
         let (_state, reason) = line.trim_end().split_once(": ")?;
@@ -30,7 +30,7 @@ fn reason_everywhere(servers: &[Server], parts: &[&str]) -> String {
         // On a busy machine a node can answer late, which is another reason.
         let said = eventually(&format!("{command} says {reason:?}"), SOON, || {
             let mut process = Command::new(binary());
-            process.args([command, "--lock", LOCK, "--redis", &urls.join(",")]).args(TIMING).args(args);
+            process.args([command, "--lock", LOCK, "--redis", &urls.join(",")]).args(timing).args(args);
             let said = run(command, process, SOON);
             println!("{}", said.stdout);
             let words = said.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -47,10 +47,8 @@ fn a_key_without_an_expiry_is_the_reason_everywhere() {
     for server in &servers[..2] {
         server.cli(&["SET", LOCK, "data"]);
     }
-    let reason = reason_everywhere(&servers, &["1 of 3 nodes can vote, 2 required"]);
-    for address in &servers.addresses()[..2] {
-        assert!(reason.contains(&format!("{address}: the lock's key has no expiry")), "{reason}");
-    }
+    let [a, b] = [0, 1].map(|node: usize| format!("{}: the lock's key has no expiry", servers[node].address()));
+    reason_everywhere(&servers, TIMING, &["1 of 3 nodes can vote, 2 required", &a, &b]);
 }
 
 #[test]
@@ -59,7 +57,8 @@ fn another_client_that_holds_the_lock_is_the_reason_everywhere() {
     for server in servers.iter() {
         server.cli(&["SET", LOCK, "c29tZSByYW5kb20gdmFsdWU=", "PX", "600000"]);
     }
-    let reason = reason_everywhere(&servers, &["held by "]);
+    // After the quarantine, the commands call that client the leader.
+    let reason = reason_everywhere(&servers, ["--ttl", "1m", "--node-timeout", "5s"], &["held by "]);
     assert_eq!(reason, "held by a holder that is not redleader");
 }
 
@@ -71,7 +70,7 @@ fn nodes_that_refuse_writes_are_the_reason_everywhere() {
     }
     // One after the other is known.
     let [a, b, c] = [0, 1, 2].map(|node: usize| format!("{}: oom (", servers[node].address()));
-    reason_everywhere(&servers, &["0 of 3 nodes can vote, 2 required", "raise maxmemory", &a, &b, &c]);
+    reason_everywhere(&servers, TIMING, &["0 of 3 nodes can vote, 2 required", "raise maxmemory", &a, &b, &c]);
 }
 
 #[test]
@@ -84,7 +83,7 @@ fn a_node_that_is_down_and_one_that_is_held_are_the_reason_everywhere() {
     assert_eq!(teacher.wait_exit(SOON), 0);
     servers[0].cli(&["SET", LOCK, "b:AAAAAAAAAAAAAAAAAAAAAA==", "PX", "600000"]);
     servers.last_mut().map(Server::kill).unwrap();
-    reason_everywhere(&servers, &["1 of 3 nodes free, 2 required", ": held by another", ": connect (refused"]);
+    reason_everywhere(&servers, TIMING, &["1 of 3 nodes free, 2 required", ": held by another", ": connect (refused"]);
 }
 
 #[test]
@@ -93,6 +92,6 @@ fn clocks_that_differ_are_the_reason_everywhere() {
     let servers = clocks.each_ref().map(|clock| Server::start(Flavour::Redis70, ServerOptions::new().clock(clock)));
     // Until all three have answered, another one can look wrong.
     let wrong = [0, 2].map(|node| format!("{}: clock (", servers[node].address()));
-    let reason = reason_everywhere(&servers, &["1 of 3 nodes can vote, 2 required", &wrong[0], &wrong[1]]);
+    let reason = reason_everywhere(&servers, TIMING, &["1 of 3 nodes can vote, 2 required", &wrong[0], &wrong[1]]);
     assert!(!reason.contains(&servers[1].address()), "the median is right: {reason}");
 }

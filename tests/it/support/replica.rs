@@ -358,7 +358,12 @@ impl Replica {
 
     /// Its leaderships so far, for the judge.
     pub fn track(&self) -> Track {
-        let terms = terms(&self.identity, &self.log(), self.end());
+        let end = self.end();
+        // Its exit can be seen before its last lines, and would be taken for the end of its leadership.
+        if end.is_some() {
+            self.process.wait_exit(Duration::from_secs(10));
+        }
+        let terms = terms(&self.identity, &self.log(), end);
         Track { who: format!("{}#{}", self.identity, self.pid()), terms }
     }
 }
