@@ -51,7 +51,7 @@ fn elections_and_locks_of_a_process_share_their_connections() {
         }
     });
     for node in nodes.iter() {
-        assert_eq!(clients(node) - before, 2, "one that asks, and one that hears of releases");
+        eventually("one asks, and one hears of releases", SOON, || (clients(node) == before + 2).then_some(()));
     }
     let (last, others) = electors.split_last().unwrap();
     on_a_runtime(async {
