@@ -17,12 +17,13 @@ pub const ROWS: &[Row] = &[Row {
     run: remains,
 }];
 
-const TTL: f64 = 4.0;
+/// Longer than a busy kubelet takes to end the pod.
+const TTL: f64 = 8.0;
 /// A standby that was refused asks again within so long; and what a busy machine adds.
 const RETRY: f64 = TTL / 4.0 + 0.5;
 
 fn remains(cluster: &Cluster) {
-    let release = Release::new(cluster, "k3-remains", &[&PUBLISHED[..], &["ttl=4s", "nodeTimeout=600ms"]].concat());
+    let release = Release::new(cluster, "k3-remains", &[&PUBLISHED[..], &["ttl=8s", "nodeTimeout=600ms"]].concat());
     release.install();
     for (what, stay) in [("Terminating", terminate as Stay), ("Failed", fail as Stay)] {
         let dead = dies(&release, what, stay);
