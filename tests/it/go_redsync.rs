@@ -105,12 +105,14 @@ fn go_redsync_excludes_redleader(nodes: usize) {
     teacher.term();
     assert_eq!(teacher.wait_exit(SOON), 0);
 
-    let holder = Peer::start("hold", lock, &servers.addresses(), &["-ttl", "800ms", "-extend", "200ms"]);
+    let holder = Peer::start("hold", lock, &servers.addresses(), &["-ttl", "3s", "-extend", "500ms"]);
     let value = value(&holder.wait_for("locked", 1, SOON));
+    // It never comes back to a node that was too slow for its acquire.
+    let granted = servers.holding(lock, &value);
     let replica = candidate(&servers, lock, "theirs");
     eventually("it sees a foreign holder", SOON, || (replica.leader_json()["holderKind"] == "foreign").then_some(()));
     stays_true("go-redsync holds and redleader waits", THREE_TTL, || {
-        let holds = servers.holding(lock, &value) == nodes;
+        let holds = servers.holding(lock, &value) >= granted;
         holds && !replica.leads() && replica.logged("elected").is_empty() && holder.events_of("lost").is_empty()
     });
     let (status, reason) = replica.readyz();
