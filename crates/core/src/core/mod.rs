@@ -172,9 +172,8 @@ impl Core {
                     self.report(Event::Evicts { node });
                 }
                 self.nodes[node].evicts = evicts;
-                let came_back = self.reachable() < self.config.quorum;
                 if let Phase::Waiting { look_at } = self.phase
-                    && came_back
+                    && !self.could_quorum_vote()
                 {
                     let soon = (now + self.crowd_jitter()).max(self.search.pauses_until);
                     self.phase = Phase::Waiting { look_at: look_at.min(soon) };
