@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use crate::support::{Port, TempDir, binary, figure, run};
+use crate::support::{Port, TempDir, binary, run};
 
 const PAGE: &str = include_str!("../../../docs/any-program.md");
 
@@ -24,14 +24,14 @@ impl Drop for Leftovers {
 fn the_page_works_when_it_is_pasted() {
     let (_, rest) = PAGE.split_once("```sh\n").expect("the page has a script");
     let (script, _) = rest.split_once("```").expect("a script ends");
-    let claims: Vec<Port> = (0..3).map(|_| Port::claim()).collect();
+    let claims: Vec<Port> = (0..5).map(|_| Port::claim()).collect();
     let ports: Vec<u16> = claims.iter().map(Port::number).collect();
     let mut script = script.to_owned();
-    for (written, free) in ["7001", "7002", "7003"].iter().zip(&ports) {
+    for (written, free) in ["7001", "7002", "7003", "7004", "7005"].iter().zip(&ports) {
         assert!(script.contains(written), "the page has other ports");
         script = script.replace(written, &free.to_string());
     }
-    let _servers = Leftovers(ports.clone());
+    let _servers = Leftovers(ports[..3].to_vec());
     let directory = TempDir::new();
     std::os::unix::fs::symlink(binary(), directory.join("redleader")).unwrap();
     let mut command = Command::new("sh");
@@ -41,8 +41,7 @@ fn the_page_works_when_it_is_pasted() {
     let output = run("the page", command, Duration::from_secs(60));
     assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
     let lines: Vec<&str> = output.stdout.lines().filter(|line| line.contains(" works, token ")).collect();
-    assert!(lines.last().is_some_and(|line| line.starts_with("b works")), "the first was stopped: {lines:?}");
-    let turns = lines.windows(2).filter(|pair| pair[0][..1] != pair[1][..1]).count();
-    assert!(turns <= 1, "the two took turns: {lines:?}");
-    figure("any-program.md", &format!("the page as pasted: {} lines of work, {turns} hand-over", lines.len()));
+    let mut workers: Vec<&str> = lines.iter().map(|line| &line[..1]).collect();
+    workers.dedup();
+    assert_eq!(workers, ["a", "b"], "one hand-over: {lines:?}");
 }
