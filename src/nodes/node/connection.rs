@@ -112,7 +112,9 @@ impl Connection {
 
     /// Buffers a request.
     pub(super) fn write(&mut self, what: &Operation, tag: &Tag) {
-        let mut is_whole = tag.is_whole || !self.may_name_scripts;
+        // A release often follows a request that hangs, and then a NOSCRIPT would not be heard.
+        let is_first_release = what.op() == Op::Release && self.sent_scripts[Op::Release as usize] == 0;
+        let mut is_whole = tag.is_whole || is_first_release || !self.may_name_scripts;
         let shape = match (what, &tag.asker) {
             (Operation::Plain(step), _) => {
                 is_whole |= !self.knows_plain[what.op() as usize];

@@ -5,7 +5,7 @@ use std::time::Duration;
 use redleader::clock;
 use redleader_core::reply::{Ended, Kind, NodeEvent, Outcome, Verdict};
 
-use crate::asker::{Asker, acquire, extend, look, release, settings};
+use crate::asker::{Asker, acquire, extend, look, patient, release, settings};
 use crate::support::{
     Answer, Direction, Fake, Flavour, Mode, Proxy, ReplicaOptions, Seen, Server, ServerOptions, Servers, eventually,
     let_time_pass, stays_true,
@@ -91,6 +91,22 @@ fn a_release_goes_where_its_acquire_went_and_both_are_in_flight_together() {
     hold.release();
     assert!(matches!(p.asker.reply(acquired).outcome, Outcome::Answer(_)));
     assert!(matches!(p.asker.reply(released).outcome, Outcome::Released { deleted: true, .. }));
+}
+
+#[test]
+fn the_first_release_on_a_server_takes_effect_though_no_answer_is_heard() {
+    let server = Server::start(Flavour::Redis70, ServerOptions::new());
+    let proxy = Proxy::start(&server.address());
+    let mut asker = Asker::connected("job", patient(&proxy.url()));
+    eventually("the quarantine ends", SOON, || (!asker.answer(look()).quarantined).then_some(()));
+    let hold = proxy.hold(Direction::Reply, b"own:1");
+    asker.set_live(Some(5));
+    asker.send(5, acquire("own:1", T));
+    hold.caught(SOON);
+    asker.set_live(None);
+    asker.send(5, release("own:1", T, Ended::Aborted));
+    let until = || server.cli(&["HGET", "{job}:redleader", "until"]).text();
+    eventually("the release is executed", SOON, || (until() == "0").then_some(()));
 }
 
 #[test]
