@@ -28,11 +28,10 @@ pub async fn give_back(config: GiveBackConfig) -> CommandOutput {
         }
         Err(Err(why)) => return refuse(why.to_string()),
     };
-    let released = match log::start(log) {
-        Ok(()) => release(target, replica, place, former).await,
-        Err(why) => Err(io::Error::other(why)),
-    };
-    released.unwrap_or_else(|why| CommandOutput::without_nodes(&why))
+    if let Err(why) = log::start(log) {
+        return CommandOutput::error(ExitCode::Failed, why.to_string());
+    }
+    release(target, replica, place, former).await.unwrap_or_else(|why| CommandOutput::without_nodes(&why))
 }
 
 async fn release(target: Target, replica: Replica, place: Option<Place>, former: Former) -> io::Result<CommandOutput> {
