@@ -30,7 +30,7 @@ impl Target {
     pub(super) fn read(args: &TargetArgs, proxy: Option<Uri>, faults: &mut Faults) -> Option<Self> {
         if args.lock.is_none() && args.lease.is_none() && args.redis.redis.is_empty() && args.redis.redis_file.is_none()
         {
-            let example = "redleader status my-job --redis redis://a,redis://b,redis://c";
+            let example = "redleader status --lock my-job --redis redis://a,redis://b,redis://c";
             faults.warn(format!("this command asks the Redis nodes itself, so name them as for `run`: {example}"));
         }
         Self::with_list(args, proxy, faults).0
