@@ -298,14 +298,16 @@ fn c59_a_fake_proxy_that_does_not_know_script_is_no_hindrance() {
     let lack = Lack { unknown: &["SCRIPT"], ..Lack::default() };
     let nodes = works("a proxy that does not know SCRIPT", lack, HandOver::Told, &[]);
     assert_eq!(nodes.sent("SCRIPT"), 0);
-    assert!(nodes.sent("EVALSHA") > nodes.sent("EVAL"), "whole scripts are the exception");
     // Whoever comes next to a server that has forgotten all scripts.
     let a = nodes.candidate("c").start();
     a.wait_elected(1, SOON);
     nodes.servers.iter().for_each(|server| drop(server.cli(&["SCRIPT", "FLUSH"])));
-    let extends = || a.metric("extend_attempts_total", &[("outcome", "ok")]);
-    let before = extends();
-    eventually("it extends", SOON, || (extends() >= before + 2.0).then_some(()));
+    eventually("it extends again, without a whole script", SOON, || {
+        let whole = nodes.sent("EVAL");
+        a.wait_for_extend(SOON);
+        a.wait_for_extend(SOON);
+        (nodes.sent("EVAL") == whole).then_some(())
+    });
     assert_eq!(a.metric("extend_attempts_total", &[("outcome", "no-quorum")]), 0.0);
     assert_eq!(nodes.sent("SCRIPT"), 0);
 }

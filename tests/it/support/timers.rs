@@ -1,10 +1,13 @@
 //! Timers that grow on a busy machine, so that it makes a test slower and does not make it fail.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, Once};
 use std::time::Duration;
 
+use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
+
 use super::figures::figure;
+use super::process::lock;
 use super::replica::ReplicaOptions;
 use super::wait::{boot_ms, pause};
 
@@ -13,6 +16,9 @@ const MAX_TTL: u64 = 8000;
 const MIN_DELAY: u64 = 10;
 /// Failures that no delay excuses.
 const FINAL: [&str; 2] = ["two leaders: ", "a token did not grow"];
+
+/// Every delay since the first test began, in milliseconds.
+static DELAYS: Mutex<Vec<u64>> = Mutex::new(Vec::new());
 
 /// The timers of a test's replicas, in milliseconds, with the names of docs/tuning.md.
 #[derive(Clone, Copy, Debug)]
@@ -78,23 +84,34 @@ pub fn with_timers_from(ttl: u64, test: impl Fn(Timers)) {
     }
 }
 
-/// The result of `job`, and by how many milliseconds a sleeping thread woke up late meanwhile.
+/// The result of `job`, and by how many milliseconds a sleeping thread woke up late meanwhile, on any processor: the host
+/// of a virtual machine holds up one of them at a time.
 fn longest_delay_during<T>(job: impl FnOnce() -> T) -> (T, u64) {
+    static WATCHERS: Once = Once::new();
+    WATCHERS.call_once(|| {
+        let allowed = sched_getaffinity(None).expect("a process may ask for its processors");
+        for processor in (0..CpuSet::MAX_CPU).filter(|processor| allowed.is_set(*processor)) {
+            std::thread::spawn(move || note_delays(processor));
+        }
+    });
+    let before = lock(&DELAYS).len();
+    let result = job();
+    (result, lock(&DELAYS)[before..].iter().copied().max().unwrap_or(0))
+}
+
+fn note_delays(processor: usize) -> ! {
     const TICK: u64 = 10;
-    let is_over = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        let watcher = scope.spawn(|| {
-            let (mut longest, mut last) = (0, boot_ms());
-            while !is_over.load(Ordering::SeqCst) {
-                pause(Duration::from_millis(TICK));
-                let now = boot_ms();
-                longest = longest.max(now.saturating_sub(last + TICK));
-                last = now;
-            }
-            longest
-        });
-        let result = job();
-        is_over.store(true, Ordering::SeqCst);
-        (result, watcher.join().expect("it only reads the clock"))
-    })
+    let mut only = CpuSet::new();
+    only.set(processor);
+    sched_setaffinity(None, &only).expect("a thread may keep to one of its processors");
+    let mut last = boot_ms();
+    loop {
+        pause(Duration::from_millis(TICK));
+        let now = boot_ms();
+        let late = now.saturating_sub(last + TICK);
+        if late >= MIN_DELAY {
+            lock(&DELAYS).push(late);
+        }
+        last = now;
+    }
 }
