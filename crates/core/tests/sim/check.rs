@@ -212,14 +212,15 @@ impl World {
             _ => None,
         };
         self.check_vote(server, message, outcome);
-        if let Some(claim) = taken {
-            self.check_cleaned(server, message, &claim.owner);
-        }
+        let Some(claim) = taken else { return };
+        self.check_cleaned(server, message, &claim.owner);
+        let released = &mut self.servers[server].released;
         // A move is an abort: until the heir extends, a late extend of the dead leader does what it does after any crash.
-        let is_barred = |ended: Ended| ended == Ended::Released || matches!(message.what, Operation::Acquire(_));
-        if let Some(claim) = taken
-            && self.servers[server].released.iter().any(|(owner, ended)| *owner == claim.owner && is_barred(*ended))
-        {
+        // Its key is then there again, and a late acquire renews it as another extend would.
+        if matches!(message.what, Operation::Extend(_)) {
+            released.retain(|(owner, ended)| *owner != claim.owner || *ended == Ended::Released);
+        }
+        if released.iter().any(|(owner, _)| *owner == claim.owner) {
             self.fail(&format!("server {server} holds {} again after its release", claim.owner));
         }
     }
