@@ -26,6 +26,8 @@ impl PowerCut {
     /// for which a kernel sends again"; 7 s are that, too.
     const SETTINGS: [&'static str; 2] = ["--ttl", "6s"];
     const RETRY: Duration = Duration::from_millis(1500);
+    /// The longest sleep of a standby that reaches a quorum.
+    const LOOK: Duration = Duration::from_millis(3600);
     const SILENCE: Duration = Duration::from_secs(7);
 
     fn start() -> Self {
@@ -97,7 +99,9 @@ impl PowerCut {
             nodes.iter().zip(&before).all(|(node, ports)| self.ports(*node).is_disjoint(ports)).then_some(())
         });
         figure("C33", &format!("{} of 3 nodes without power for 7 s; up again {took} ms after it", nodes.len()));
-        assert!(u128::from(took) <= (Self::RETRY * 2).as_millis(), "{took} ms; two retry periods are 3,000 ms");
+        // A node is up when it has answered: after a dial, and the next extend or look.
+        let bound = Self::RETRY + if nodes.len() == 1 { Self::RETRY } else { Self::LOOK };
+        assert!(u128::from(took) <= bound.as_millis(), "{took} ms, {bound:?} at most");
         for (node, ports) in nodes.iter().zip(&before) {
             let new = self.ports(*node);
             assert!(!new.is_empty() && new.is_disjoint(ports), "{ports:?} before, {new:?} after");

@@ -172,8 +172,9 @@ impl Core {
                     self.report(Event::Evicts { node });
                 }
                 self.nodes[node].evicts = evicts;
+                let came_back = self.reachable() < self.config.quorum;
                 if let Phase::Waiting { look_at } = self.phase
-                    && !self.could_quorum_vote()
+                    && came_back
                 {
                     let soon = (now + self.crowd_jitter()).max(self.search.pauses_until);
                     self.phase = Phase::Waiting { look_at: look_at.min(soon) };

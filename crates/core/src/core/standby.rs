@@ -29,17 +29,11 @@ const FEW: RangeInclusive<u64> = 1..=2;
 impl Core {
     /// Rule 17: whether the last look and the announced release are enough to ask for the lock.
     pub(super) fn may_ask_at_once(&self, now: Moment) -> bool {
+        let could_vote = |node: &&Evidence| matches!(node.vote, Vote::Held | Vote::Granted | Vote::Free);
         FEW.contains(&self.lock.standbys)
-            && self.could_quorum_vote()
+            && self.nodes.iter().filter(could_vote).count() >= self.config.quorum
             && self.eligibility.may_campaign(now)
             && self.draws.nonce.is_some()
-    }
-
-    /// Whether a quorum of nodes could vote in the last look, and has not failed since.
-    pub(super) fn could_quorum_vote(&self) -> bool {
-        let could_vote =
-            |node: &&Evidence| node.failed.is_none() && matches!(node.vote, Vote::Held | Vote::Granted | Vote::Free);
-        self.nodes.iter().filter(could_vote).count() >= self.config.quorum
     }
 
     /// Cuts a standby's sleep short: it looks as soon as it is no longer barred.

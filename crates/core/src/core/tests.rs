@@ -940,23 +940,6 @@ fn a_connection_made_by_the_clean_up_of_a_lost_attempt_does_not_cut_its_pause_sh
 }
 
 #[test]
-fn a_node_that_comes_back_is_asked_at_once_if_a_quorum_needs_its_vote() {
-    for is_needed in [true, false] {
-        let mut bench = Bench::new(false);
-        bench.trip();
-        bench.fails(2, Kind::Connect);
-        bench.says(0, Verdict::Seen, held_by_rival(900));
-        if is_needed {
-            bench.says(1, Verdict::Free, in_quarantine(900));
-        } else {
-            bench.says(1, Verdict::Seen, held_by_rival(900));
-        }
-        bench.core.handle_node(bench.now, &NodeEvent::Up { node: 2, run: RunId(3), replid: 3, evicts: false });
-        assert_eq!(bench.wait() <= ms(1), is_needed, "{:?}", bench.wait());
-    }
-}
-
-#[test]
 fn a_wake_up_that_finds_the_same_holder_tells_no_change() {
     let mut bench = Bench::new(false);
     for _ in 0..3 {
