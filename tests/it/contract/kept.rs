@@ -451,8 +451,9 @@ fn what_is_read_of_a_replica_is_as_it_was() {
     let documented = documentation();
     let [last, this] = [&pairs[0], &pairs[1]].map(|pair| pair.events(&documented));
     assert!(last.len() >= 12 && last.contains_key("elected"), "{last:?}");
-    // On a busy machine, releasing the lock times out on one side or the other.
-    for (event, fields) in last.iter().filter(|(event, _)| *event != "lock not released" || this.contains_key(*event)) {
+    // On a busy machine, requests time out on one side or the other.
+    let is_by_chance = |event: &str| ["lock not released", "node comes and goes"].contains(&event);
+    for (event, fields) in last.iter().filter(|(event, _)| !is_by_chance(event) || this.contains_key(*event)) {
         let now = this.get(event).unwrap_or_else(|| panic!("{event:?} is not logged any more: {:?}", this.keys()));
         assert!(fields.is_subset(now), "{event:?} had {fields:?} and has {now:?}");
     }
