@@ -26,8 +26,8 @@ impl PowerCut {
     /// for which a kernel sends again"; 7 s are that, too.
     const SETTINGS: [&'static str; 2] = ["--ttl", "6s"];
     const RETRY: Duration = Duration::from_millis(1500);
-    /// The longest sleep of a standby that reaches a quorum.
-    const LOOK: Duration = Duration::from_millis(3600);
+    /// For a standby that reaches a quorum: a look that waits for one node, and the longest sleep.
+    const LOOK: Duration = Duration::from_millis(300 + 3600);
     const SILENCE: Duration = Duration::from_secs(7);
 
     fn start() -> Self {
