@@ -23,7 +23,7 @@ pub use self::environment::Environment;
 pub use self::error::Stop;
 pub use self::flags::{
     ApiArgs, AppArgs, EndpointArgs, IdentityArgs, KubernetesArgs, LogArgs, OWN_CONTROL_VARIABLE, OutputArgs, PodArgs,
-    PriorityArgs, RedisArgs, TargetArgs, TimingArgs, WorkArgs,
+    PriorityArgs, ProxyArgs, RedisArgs, TargetArgs, TimingArgs, WorkArgs,
 };
 #[cfg(redleader_mutants)]
 pub use self::parse::enable_mutant;

@@ -10,6 +10,7 @@ mod lease;
 mod endpoints;
 mod app;
 mod priority;
+mod proxy;
 mod kubernetes;
 mod work;
 mod value;

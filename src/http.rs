@@ -24,6 +24,7 @@ pub mod client;
 mod endpoints;
 mod response;
 mod probe;
+mod handover;
 pub mod report;
 mod stream;
 mod page;
@@ -36,8 +37,8 @@ mod connection;
 
 pub use control::{ControlAddress, control};
 pub use endpoints::Endpoints;
-pub use files::{MAX_CONNECTIONS, WANTED_FILES, raise_open_files};
-pub use listener::{BindError, Listener, bind_control, bind_everywhere, bind_tcp};
+pub use files::{MAX_CONNECTIONS, WANTED_FILES, raise_open_files, spare_files};
+pub use listener::{BindError, Listener, bind_control, bind_everywhere, bind_for_proxy, bind_tcp};
 pub use report::{Report, Reporter};
 pub use serve::serve;
 
@@ -53,7 +54,9 @@ pub fn public(endpoints: Endpoints) -> Router {
     let stream = move |State(endpoints): State<Arc<Endpoints>>, uri: Uri| {
         ready(with_validity(&uri, |limit| stream::answer(&endpoints, limit, &streams)))
     };
-    Router::new()
+    let router =
+        if endpoints.proxy.is_some() { Router::new().route("/drained", get(handover::drained)) } else { Router::new() };
+    router
         .route("/readyz", read(probe::ready))
         .route("/healthz", read(probe::healthy))
         .route("/livez", read(probe::live))
@@ -88,8 +91,8 @@ fn root(endpoints: &Endpoints, headers: &HeaderMap) -> Response {
         Err(err) => return line(StatusCode::SERVICE_UNAVAILABLE, format_args!("no random numbers: {err}")),
     };
     let policy = HeaderValue::try_from(page::policy(&nonce)).expect("a nonce is base64");
-    let frame =
-        page::Frame { ttl: endpoints.ttl, changes: endpoints.watch.latest(), now: endpoints.watch.now(), nonce };
+    let Endpoints { watch, ttl, proxy, .. } = endpoints;
+    let frame = page::Frame { ttl: *ttl, changes: watch.latest(), now: watch.now(), nonce, proxy: proxy.clone() };
     let mut response = respond(StatusCode::OK, "text/html; charset=utf-8", Body::from(page::page(&report, &frame)));
     response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     response

@@ -101,6 +101,7 @@ impl Publishing {
         ttl: Duration,
         watch: Watch,
         metrics: &Metrics,
+        has_proxy: bool,
     ) -> Result<Self, ConnectError> {
         let api = Arc::new(Api::connect(settings.proxy.as_ref())?);
         let (sender, snapshots) = watch::channel(Snapshot::default());
@@ -109,7 +110,7 @@ impl Publishing {
         let context = PublisherContext { api: Arc::clone(&api), pod: settings.pod.clone(), snapshots, own_pod };
         let mut publishers = JoinSet::new();
         let timer = BootTimer::new().map_err(ConnectError::Timer)?;
-        publishers.spawn(snapshot::follow(watch, timer, replica.identity.clone(), sender));
+        publishers.spawn(snapshot::follow(watch, timer, replica.identity.clone(), has_proxy, sender));
         let metrics_of = |target| metrics.publisher(target);
         if let Some(routing) = &routing {
             let label = Label { routing: routing.clone() };

@@ -89,6 +89,9 @@ pub mod leadership_file;
 pub mod output;
 #[cfg(feature = "program")]
 #[doc(hidden)]
+pub mod proxy;
+#[cfg(feature = "program")]
+#[doc(hidden)]
 pub mod supervisor;
 #[cfg(feature = "program")]
 mod backoff;

@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use prometheus::core::Collector;
 use prometheus::process_collector::ProcessCollector;
-use prometheus::{Error, GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry, TextEncoder};
+use prometheus::{Error, GaugeVec, HistogramVec, IntCounterVec, Registry, TextEncoder};
 
 use crate::clock::Moment;
 use crate::driver::observer::Observer;
 use crate::wall_clock;
+use definition::{counter, gauge, histogram};
 use publishing::{Code, Target};
 use redleader_core::event::{AcquireOutcome, Event, ExtendOutcome, FormerOutcome, ReleaseOutcome, StepDown};
 use redleader_core::labels;
@@ -23,6 +23,8 @@ use redleader_core::name::Replica;
 use redleader_core::reply::{Kind, NodeIndex, Op};
 
 mod definition;
+#[cfg(feature = "program")]
+pub mod proxy;
 pub mod publishing;
 mod series;
 
@@ -88,6 +90,15 @@ impl Metrics {
         let metrics = PublisherMetrics { metrics: self.clone(), target };
         metrics.pending(true);
         metrics
+    }
+
+    /// Creates the metrics of the proxy.
+    ///
+    /// # Errors
+    /// Fails if they already exist.
+    #[cfg(feature = "program")]
+    pub fn proxy(&self) -> Result<proxy::ProxyMetrics, Error> {
+        proxy::ProxyMetrics::new(&self.0.registry, &self.0.lock)
     }
 
     /// Records whether another replica leads at the same time, which means that its list of nodes differs.
@@ -414,24 +425,6 @@ impl Gauges {
 
 fn one_if(yes: bool) -> f64 {
     f64::from(u8::from(yes))
-}
-
-fn counter(registry: &Registry, of: Definition) -> Result<IntCounterVec, Error> {
-    register(registry, IntCounterVec::new(Opts::new(of.name, of.help), of.labels)?)
-}
-
-fn gauge(registry: &Registry, of: Definition) -> Result<GaugeVec, Error> {
-    register(registry, GaugeVec::new(Opts::new(of.name, of.help), of.labels)?)
-}
-
-fn histogram(registry: &Registry, of: Definition, buckets: &[f64]) -> Result<HistogramVec, Error> {
-    let opts = HistogramOpts::new(of.name, of.help).buckets(buckets.to_vec());
-    register(registry, HistogramVec::new(opts, of.labels)?)
-}
-
-fn register<M: Collector + Clone + 'static>(registry: &Registry, metric: M) -> Result<M, Error> {
-    registry.register(Box::new(metric.clone()))?;
-    Ok(metric)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use clap::{Args, Parser, Subcommand};
 use super::environment::Environment;
 use super::flags::{
     ApiArgs, AppArgs, EndpointArgs, IdentityArgs, KubernetesArgs, LogArgs, OutputArgs, PodArgs, PriorityArgs,
-    RedisArgs, TargetArgs, WorkArgs,
+    ProxyArgs, RedisArgs, TargetArgs, WorkArgs,
 };
 use crate::output::exit::ExitCode;
 
@@ -151,6 +151,9 @@ pub struct RunArgs {
     /// The listen addresses.
     #[command(flatten)]
     pub endpoints: EndpointArgs,
+    /// The proxy in front of the app.
+    #[command(flatten)]
+    pub proxy: ProxyArgs,
     /// The child process and the hooks.
     #[command(flatten)]
     pub work: WorkArgs,
@@ -231,6 +234,9 @@ pub struct DoctorArgs {
     /// The replica's priority.
     #[command(flatten)]
     pub priority: PriorityArgs,
+    /// The proxy in front of the app.
+    #[command(flatten)]
+    pub proxy: ProxyArgs,
     /// Check that replicas using this new list of Redis nodes can safely run alongside replicas using `--redis`.
     ///
     /// The new nodes are not contacted. To check them too, run `doctor` with them in `--redis`.
@@ -327,6 +333,9 @@ pub struct DrainArgs {
     /// Resume campaigning after `drain` or `resign --for`.
     #[arg(long)]
     pub undo: bool,
+    /// Also step down, and wait until the lock is released and 5 s have passed. Intended for a preStop hook.
+    #[arg(long, conflicts_with = "undo")]
+    pub handover: bool,
     /// The addresses of the local replica.
     #[command(flatten)]
     pub endpoints: EndpointArgs,
@@ -415,7 +424,7 @@ fn hide_flags_of_run(arg: clap::Arg) -> clap::Arg {
 
 /// Hides fewer flags than [`hide_flags_of_run`], because `doctor` reports on `--renew-every` and `--grace`.
 fn hide_flags_that_doctor_ignores(arg: clap::Arg) -> clap::Arg {
-    let ignored = ["max_failed_extends", "handover_delay", "stop_timeout"];
+    let ignored = ["max_failed_extends", "handover_delay", "stop_timeout", "proxy_max_connections"];
     let hide = ignored.contains(&arg.get_id().as_str());
     if hide { arg.hide(true) } else { arg }
 }

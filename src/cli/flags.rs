@@ -282,6 +282,25 @@ pub struct EndpointArgs {
     pub is_listen_default: bool,
 }
 
+/// The proxy in front of the app.
+#[derive(Args)]
+#[command(next_help_heading = "Proxy")]
+pub struct ProxyArgs {
+    /// Pass requests on a proxy port to the leader's app, as in http:9080=8080 or tcp:9432=127.0.0.1:5432.
+    ///
+    /// Repeat the flag, or use commas, for more ports. The proxy listens on all addresses, and reaches the app at the
+    /// IP of `--peer-address`, unless an IP is given. See docs/guides/proxy.md.
+    #[arg(long, value_name = "PROTOCOL:[IP:]PORT=[IP:]PORT", env = "REDLEADER_PROXY", hide_env_values = true)]
+    pub proxy: Vec<String>,
+    /// Address at which other replicas reach this replica's proxy. Required with `--proxy`; the default port is 9798.
+    #[arg(long, value_name = "IP[:PORT]", env = "REDLEADER_PEER_ADDRESS", hide_env_values = true)]
+    pub peer_address: Option<String>,
+    /// Maximum number of connections that the proxy accepts, and that it opens.
+    #[arg(long, value_name = "N", default_value = "10000")]
+    #[arg(env = "REDLEADER_PROXY_MAX_CONNECTIONS", hide_env_values = true, allow_hyphen_values = true)]
+    pub proxy_max_connections: String,
+}
+
 /// The child process and the hooks.
 #[derive(Args)]
 #[command(next_help_heading = "Child process")]

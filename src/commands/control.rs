@@ -82,6 +82,11 @@ pub(super) async fn post(control: &ControlAddress, path: &str) -> Result<String,
     Ok(ask(control, Method::POST, path).await?.trim_end().to_owned())
 }
 
+/// Sends a POST request like [`post`], but without a timeout.
+pub(super) async fn post_and_wait(control: &ControlAddress, path: &str) -> Result<String, ControlError> {
+    Ok(connect(control, Method::POST, path).await?.trim_end().to_owned())
+}
+
 async fn ask(control: &ControlAddress, method: Method, path: &str) -> Result<String, ControlError> {
     match tokio::time::timeout(LIMIT, connect(control, method, path)).await {
         Err(_) => Err(ControlError::Timeout(control.clone())),

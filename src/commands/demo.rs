@@ -8,6 +8,7 @@
 
 mod scenario;
 mod processes;
+mod load;
 mod logs;
 mod screen;
 mod error;

@@ -7,6 +7,7 @@ mod examine;
 mod clock;
 mod check;
 mod lease;
+mod proxy;
 mod acl;
 mod finding;
 mod change;
@@ -31,7 +32,7 @@ use crate::output::log;
 
 /// Checks the backend, and the planned node list if `--next` is given.
 pub async fn doctor(config: DoctorConfig) -> CommandOutput {
-    let DoctorConfig { target, next, kubernetes, measure, output } = config;
+    let DoctorConfig { target, next, kubernetes, proxy, measure, output } = config;
     if !measure.is_zero() && target.lease.is_none() && io::stderr().is_terminal() {
         log::print(format_args!("measuring the clocks of the Redis nodes for {}", humantime::format_duration(measure)));
     }
@@ -54,6 +55,9 @@ pub async fn doctor(config: DoctorConfig) -> CommandOutput {
     findings.extend(change.as_ref().and_then(|change| change.finding(target.timing.quarantine())));
     if let Some(settings) = kubernetes {
         findings.extend(publishing(&settings).await);
+    }
+    if let Some((settings, holder)) = proxy.zip(seen.holder()) {
+        findings.extend(proxy::check(&settings, target.lock.as_str(), &holder).await);
     }
     let findings = merge(findings);
     let code = match findings.iter().map(|finding| finding.severity).max() {

@@ -2,10 +2,11 @@
 //!
 //! There are two threads, each with its own tokio runtime: one for the election and its backend, and one for HTTP,
 //! signals and the wrapper. A metrics scrape therefore cannot delay an extend, and `/livez` can detect a hung election.
-//! The process shuts down when the election, the wrapper or an HTTP server ends.
+//! The proxy, if any, has a thread of its own. The process shuts down when the election, the wrapper or an HTTP server ends.
 
 mod error;
 mod listeners;
+mod proxy;
 mod recovery;
 mod reporting;
 mod shutdown;
@@ -53,6 +54,8 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     let (election, mut endpoints) = create_election(&config, &replica, &programs)?;
     let _instance_lock = enable_lock_recovery(&election, &config, &replica, &programs, &listeners);
 
+    let proxy = proxy::start(&config, &replica, &mut endpoints, programs.is_any())?;
+
     let runtime = create_runtime()?;
     let runtime_context = runtime.enter();
     let publishing = start_publishing(&config, &replica, &mut endpoints)?;
@@ -62,14 +65,14 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     let shutdown = ShutdownTimes::new(&config, &programs);
     log_started(&config, shutdown.stops_within);
     let plan = shutdown.stop_plan.map(|stop_plan| work::plan(programs, &config, stop_plan, &listeners, inherited));
-    let (work, state) = work::wrapper(plan, &endpoints)?;
+    let (work, state) = work::wrapper(plan, &endpoints, proxy.as_ref())?;
     handle_ctrl_z(&config, &inherited, &endpoints, shutdown.stops_within)?;
     let reporting = Reporting::start(publishing, config.app_ready.clone(), config.leadership_file.clone(), &endpoints);
     drop(runtime_context);
 
     election.start(None);
     let app_ports = config.app_ready.as_ref().and_then(|ready| ready.detect.clone()).unwrap_or_default();
-    let components = Components { work, app_ports, state, reporting, listeners, endpoints };
+    let components = Components { work, proxy, app_ports, state, reporting, listeners, endpoints };
     let result = runtime.block_on(supervise(components, signals, shutdown.timeout));
 
     // Even after a failure, the child must not outlive this process.
@@ -95,7 +98,8 @@ fn log_config_warnings(config: &Config) {
 
 /// Raises the open file limit for HTTP clients, and binds the sockets.
 fn bind_listeners(config: &Config) -> Result<Listeners, RunError> {
-    if let Err(err) = http::raise_open_files(http::WANTED_FILES) {
+    let for_proxy = config.proxy.as_ref().map_or(0, |proxy| 2 * proxy.max_connections as u64);
+    if let Err(err) = http::raise_open_files(http::WANTED_FILES + for_proxy) {
         warn!(reason = %err, "cannot raise the limit of open files: fewer HTTP clients are served at a time");
     }
     Ok(Listeners::bind(config)?)
@@ -108,7 +112,7 @@ fn create_election(config: &Config, replica: &Replica, programs: &Programs) -> R
     metrics.set_rank(*rank);
     let rules = ElectionConfig {
         timing: target.timing.clone(),
-        guarded: programs.is_any(),
+        guarded: programs.is_any() || config.proxy.is_some(),
         app_grace: app_ready.as_ref().map(|ready| ready.grace),
         rank: *rank,
         seed: random::number().map_err(|err| RunError::System("the election", err))?,
@@ -116,8 +120,14 @@ fn create_election(config: &Config, replica: &Replica, programs: &Programs) -> R
     };
     let (election, watch, requests) =
         connect::new(target, replica.clone(), rules, Arc::new(metrics.clone())).map_err(RunError::Nodes)?;
+    if let Some(proxy) = &config.proxy {
+        election.advertise(proxy.peer_address);
+    }
     let reporter = Reporter::new(replica.clone()).with_child(!promises_validity(config));
-    Ok((election, Endpoints { watch, metrics, reporter, ttl: target.timing.ttl(), requests, routing: None }))
+    Ok((
+        election,
+        Endpoints { watch, metrics, reporter, ttl: target.timing.ttl(), requests, routing: None, proxy: None },
+    ))
 }
 
 /// Creates the runtime of the main thread.
@@ -133,7 +143,8 @@ fn start_publishing(
     endpoints: &mut Endpoints,
 ) -> Result<Option<Publishing>, RunError> {
     let Some(settings) = &config.kubernetes else { return Ok(None) };
-    let publishing = Publishing::start(settings, replica, endpoints.ttl, endpoints.watch.clone(), &endpoints.metrics)?;
+    let Endpoints { ttl, watch, metrics, proxy, .. } = &*endpoints;
+    let publishing = Publishing::start(settings, replica, *ttl, watch.clone(), metrics, proxy.is_some())?;
     endpoints.routing = publishing.routing();
     Ok(Some(publishing))
 }

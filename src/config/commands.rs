@@ -57,6 +57,8 @@ pub struct DoctorConfig {
     pub next: Option<Vec<NodeUrl>>,
     /// The publisher settings, or `None` if nothing is published.
     pub kubernetes: Option<Settings>,
+    /// The proxy, if any.
+    pub proxy: Option<crate::proxy::Settings>,
     /// The duration of the clock drift measurement.
     pub measure: Duration,
     /// The output format.
@@ -78,7 +80,8 @@ impl FromArgs<DoctorArgs> for DoctorConfig {
         let _ = priority::rank(&args.priority, errors);
         let measure = errors.duration_up_to("--for", Some(&args.measure), MAX_MEASURE);
         let output = output(&args.output, errors);
-        Some(Self { target: target?, next, kubernetes, measure: measure?, output: output? })
+        let proxy = super::proxy::settings(&args.proxy, errors);
+        Some(Self { target: target?, next, kubernetes, proxy, measure: measure?, output: output? })
     }
 }
 
@@ -173,6 +176,8 @@ pub struct DrainConfig {
     pub control: ControlAddress,
     /// True to resume campaigning.
     pub undo: bool,
+    /// True to step down too, and to wait for the handover.
+    pub handover: bool,
     /// The output format.
     pub output: Output,
 }
@@ -181,7 +186,7 @@ impl FromArgs<DrainArgs> for DrainConfig {
     fn read(args: &DrainArgs, errors: &mut ConfigErrors) -> Option<Self> {
         let output = output(&args.output, errors);
         let control = required_control(&args.endpoints, errors);
-        control.zip(output).map(|(control, output)| Self { control, undo: args.undo, output })
+        control.zip(output).map(|(control, output)| Self { control, undo: args.undo, handover: args.handover, output })
     }
 }
 

@@ -12,7 +12,7 @@ use crate::config::kubernetes::{self, Pod};
 use crate::config::target::{Target, TargetParts};
 use crate::config::value::{self, Listen};
 use crate::config::work;
-use crate::config::{app, endpoints, priority};
+use crate::config::{app, endpoints, priority, proxy};
 use crate::http::ControlAddress;
 use crate::kubernetes::Settings;
 use crate::output::log::{LogFormat, LogSettings};
@@ -45,6 +45,8 @@ pub struct Config {
     pub is_listen_default: bool,
     /// True if `--control` was not set.
     pub is_control_default: bool,
+    /// The proxy, if any.
+    pub proxy: Option<crate::proxy::Settings>,
     /// The child process and the hooks.
     pub work: Work,
     /// The environment for `release-lock`, or `None` if the settings cannot be passed to another process.
@@ -71,6 +73,7 @@ impl Config {
         let leadership_file = app::file(&args.app, &mut errors);
         let listen = errors.check("--listen", value::listen(&args.endpoints.listen));
         let control = endpoints::control(&args.endpoints, Some(std::process::id()), &mut errors);
+        let proxy = proxy::settings(&args.proxy, &mut errors);
         let work = Work::read(&args.work, &mut errors);
         let log = log(&args.log, &mut errors);
         work::explain_misplaced_flags(&args.work, &mut errors);
@@ -88,6 +91,7 @@ impl Config {
                 control,
                 is_listen_default: args.endpoints.is_listen_default,
                 is_control_default: args.endpoints.control.is_none(),
+                proxy,
                 work,
                 release_settings: nodes.pass_on(&args.target.redis, args.release_settings.clone()).ok(),
                 log,

@@ -129,6 +129,11 @@ impl Election {
         self.new.driver.publisher.with_view(|core| core.recover_lock(fingerprint, dead_holder));
     }
 
+    /// Publishes the address of the replica's peer port with each of its leaderships.
+    pub fn advertise(&self, address: std::net::SocketAddr) {
+        self.new.driver.publisher.with_view(|core| core.advertise(address));
+    }
+
     /// Drains the replica before its first lock check, so that it does not campaign.
     pub fn drain(&mut self) {
         self.new.driver.handle_request(&Request::Drain);

@@ -176,6 +176,12 @@ impl Watch {
         belief.filter(|belief| belief.over(clock::now()).is_none())
     }
 
+    /// Returns the leadership with this token until it has been ended, even if its deadline has passed.
+    #[cfg(feature = "program")]
+    pub(crate) fn belief_of(&self, token: redleader_core::reply::Token) -> Option<Belief> {
+        self.shared.latest().view.belief().filter(|belief| belief.token == token)
+    }
+
     /// Returns true if this replica is the leader now.
     #[must_use]
     pub fn is_leading(&self) -> bool {

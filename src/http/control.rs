@@ -98,6 +98,7 @@ pub fn control(endpoints: Endpoints) -> Router {
     Router::new()
         .route("/resign", post(resign))
         .route("/drain", action_route(drain))
+        .route("/handover", post(hand_over))
         .route(
             "/undrain",
             action_route(|endpoints| send(endpoints, Request::Undrain, "not draining: campaigning again")),
@@ -202,6 +203,16 @@ fn drain(endpoints: &Endpoints) -> Response {
         "draining: not campaigning"
     };
     send(endpoints, Request::Drain, state)
+}
+
+async fn hand_over(State(endpoints): State<Arc<Endpoints>>) -> Response {
+    for request in [Request::Drain, Request::Resign { reason: StepDown::Resign, cooldown: Duration::ZERO }] {
+        let response = send(&endpoints, request, "");
+        if !response.status().is_success() {
+            return response;
+        }
+    }
+    super::handover::wait(&endpoints).await
 }
 
 /// The query parameters of `/resign`: `for=DURATION` and `to=IDENTITY`.

@@ -17,6 +17,7 @@ use crate::driver::watch::Watch;
 use crate::input::duration;
 use crate::kubernetes::Routing;
 use crate::metrics::Metrics;
+use crate::metrics::proxy::ProxyMetrics;
 use redleader_core::leadership::Leadership;
 
 /// The state shared by all handlers.
@@ -34,6 +35,8 @@ pub struct Endpoints {
     pub requests: Requests,
     /// The label state for `/routez`, or `None` if no label is published.
     pub routing: Option<Routing>,
+    /// The proxy's counters, or `None` without a proxy.
+    pub proxy: Option<ProxyMetrics>,
 }
 
 impl Endpoints {

@@ -29,9 +29,19 @@ pub fn raise_open_files(wanted: u64) -> io::Result<()> {
     Ok(())
 }
 
+/// Returns the number of descriptors that the proxy may use under the current `RLIMIT_NOFILE`.
+#[must_use]
+pub fn spare_files() -> usize {
+    file_limit().saturating_sub(WANTED_FILES as usize).max(file_limit() / 2)
+}
+
+fn file_limit() -> usize {
+    getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
+}
+
 /// Returns the connection limits of `--listen` and `--control` under the current `RLIMIT_NOFILE`.
 pub(super) fn connection_limits() -> (usize, usize) {
-    let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
+    let limit = file_limit();
     let clients = limit.saturating_sub(OTHER_FILES).max(limit / 4);
     let control = (clients / 4).clamp(2, MAX_CONTROL_CONNECTIONS);
     let public = clients.saturating_sub(control);

@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::os::fd::AsFd;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
@@ -58,10 +58,15 @@ pub enum BindError {
 }
 
 fn remedy(flag: &str, error: &io::Error) -> String {
-    if error.kind() != io::ErrorKind::AddrInUse {
-        return String::new();
+    let is_proxy = matches!(flag, "--proxy" | "--peer-address");
+    if error.kind() == io::ErrorKind::AddrInUse {
+        let or_off = if is_proxy { String::new() } else { format!(", or `{flag} off`") };
+        format!("; give each replica on this host its own address{or_off}")
+    } else if error.kind() == io::ErrorKind::AddrNotAvailable {
+        "; use an IP address of this host or pod".to_owned()
+    } else {
+        String::new()
     }
-    format!("; give each replica on this host its own address, or `{flag} off`")
 }
 
 /// Binds `--listen` to one address.
@@ -77,12 +82,31 @@ pub fn bind_tcp(address: SocketAddr) -> Result<Listener, BindError> {
 /// # Errors
 /// Fails if the port is in use or not permitted.
 pub fn bind_everywhere(port: u16) -> Result<Listener, BindError> {
-    let listener = match bind_dual_stack(port) {
+    public(bind_all_addresses(port), format!(":{port}"))
+}
+
+/// Binds a port of the proxy, on one address or on all of them.
+///
+/// # Errors
+/// Fails if the address is in use or not permitted.
+pub fn bind_for_proxy(flag: &'static str, ip: Option<IpAddr>, port: u16) -> Result<TcpListener, BindError> {
+    let bind = || {
+        let listener = ip.map_or_else(|| bind_all_addresses(port), |ip| TcpListener::bind((ip, port)))?;
+        listener.set_nonblocking(true)?;
+        // The kernel lowers the backlog to `net.core.somaxconn`.
+        net::listen(&listener, i32::MAX)?;
+        Ok(listener)
+    };
+    let address = ip.map_or_else(|| format!(":{port}"), |ip| SocketAddr::new(ip, port).to_string());
+    bind().map_err(|source| BindError::Io { flag, address, source })
+}
+
+fn bind_all_addresses(port: u16) -> io::Result<TcpListener> {
+    match bind_dual_stack(port) {
         // Fall back to IPv4 if the kernel has no IPv6 support.
         Err(Errno::AFNOSUPPORT | Errno::ADDRNOTAVAIL) => TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)),
         bound => bound.map_err(io::Error::from),
-    };
-    public(listener, format!(":{port}"))
+    }
 }
 
 fn public(bound: io::Result<TcpListener>, address: String) -> Result<Listener, BindError> {

@@ -12,6 +12,7 @@ use redleader_core::backend_kind::BackendKind;
 use super::report::{HolderKind, Node, Report, stamp};
 use crate::clock::Moment;
 use crate::driver::history::{Change, Past};
+use crate::metrics::proxy::{Outcome, ProxyMetrics};
 use crate::output::lines::{MAX_BYTES, line};
 
 const STYLE: &str = include_str!("page.css");
@@ -51,6 +52,7 @@ pub(super) struct Frame {
     pub(super) now: Moment,
     /// The CSP nonce for this response's style and script.
     pub(super) nonce: String,
+    pub(super) proxy: Option<ProxyMetrics>,
 }
 
 /// Generates a CSP nonce for one response.
@@ -143,6 +145,12 @@ fn write_status(text: &mut String, report: &Report, frame: &Frame) {
         );
     }
     let _ = writeln!(text, "<h2>This replica</h2>\n<p>{}: {}</p>", escape(&report.identity), escape(&report.reason));
+    if let Some(proxy) = &frame.proxy {
+        let totals = Outcome::ALL.map(|outcome| format!("{} {}", proxy.requests(outcome).get(), outcome.as_str()));
+        let (open, held, totals) = (proxy.connections.get(), proxy.held.get(), totals.join(", "));
+        let _ = writeln!(text, "<h2>Proxy</h2>\n<p>Open connections: {open}. Held requests: {held}.</p>");
+        let _ = writeln!(text, "<p>Requests since the start: {totals}.</p>");
+    }
     let (reachable, required) = (report.quorum.reachable, report.quorum.required);
     let nodes =
         format!("<h2>Redis nodes</h2>\n<p>{reachable} of {} answer, {required} are required</p>", report.nodes.len());

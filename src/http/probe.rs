@@ -45,6 +45,11 @@ pub(super) fn routed(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
     let may_be_labelled = endpoints.routing.as_ref().map(Routing::may_be_labelled);
     let leads = leadership.is_leading(now);
+    // A former leader's proxy forwards requests, unless its successor has no proxy.
+    let has_led = leadership.belief.is_some() || leadership.last_step_down.is_some();
+    let forwards = endpoints.proxy.is_some()
+        && has_led
+        && leadership.holder(now).is_none_or(|holder| holder.owner.address().is_some());
     match may_be_labelled {
         None => line(StatusCode::OK, "no label is published, so nothing is routed by it"),
         Some(_) if leads => line(StatusCode::OK, endpoints.watch.reason(&leadership, now)),
@@ -52,6 +57,7 @@ pub(super) fn routed(endpoints: &Endpoints) -> Response {
             line(StatusCode::SERVICE_UNAVAILABLE, "waiting for the app to start (--app-detect)")
         }
         Some(false) => line(StatusCode::OK, "the pod is not labelled as the leader"),
+        Some(true) if forwards => line(StatusCode::OK, "the proxy forwards requests to the leader"),
         Some(true) => line(
             StatusCode::SERVICE_UNAVAILABLE,
             format_args!("the pod may be labelled as the leader; {}", endpoints.watch.reason(&leadership, now)),

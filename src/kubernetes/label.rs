@@ -22,6 +22,8 @@ pub(super) enum Role {
     Leader(Option<Token>),
     /// Standby.
     Standby,
+    /// The label of the last leadership, or `standby` if the successor has already set that.
+    Unchanged,
     /// No label, or a value that redleader never sets.
     Other,
 }
@@ -34,7 +36,12 @@ impl Publish for Label {
     type State = Role;
 
     fn desired(&self, snapshot: &Snapshot) -> Role {
-        snapshot.lead.as_ref().map_or(Role::Standby, |lead| Role::Leader(Some(lead.token)))
+        let otherwise = if snapshot.keeps_label { Role::Unchanged } else { Role::Standby };
+        snapshot.lead.as_ref().map_or(otherwise, |lead| Role::Leader(Some(lead.token)))
+    }
+
+    fn needs_no_request(&self, desired: &Role) -> bool {
+        *desired == Role::Unchanged
     }
 
     async fn send(&self, context: &PublisherContext, desired: &Role) -> Result<Option<u64>, Failure> {

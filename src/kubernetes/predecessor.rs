@@ -39,7 +39,7 @@ impl Publish for Predecessor {
         (!names.is_empty()).then_some(Displaced { names, successor: lead.token })
     }
 
-    fn is_initial(&self, desired: &Option<Displaced>) -> bool {
+    fn needs_no_request(&self, desired: &Option<Displaced>) -> bool {
         desired.is_none()
     }
 

@@ -74,8 +74,8 @@ pub(super) trait Publish: Send + Sync {
     /// Returns the desired state for `snapshot`.
     fn desired(&self, snapshot: &Snapshot) -> Self::State;
 
-    /// Returns true if the desired state already holds at startup, so that nothing needs to be sent.
-    fn is_initial(&self, _desired: &Self::State) -> bool {
+    /// Returns true if the desired state always holds, so that nothing needs to be sent.
+    fn needs_no_request(&self, _desired: &Self::State) -> bool {
         false
     }
 
@@ -105,7 +105,7 @@ pub(super) async fn keep_published<P: Publish>(publish: P, mut context: Publishe
     let _ = context.snapshots.changed().await;
     loop {
         let desired = publish.desired(&context.snapshots.borrow_and_update());
-        if published.is_none() && publish.is_initial(&desired) {
+        if publish.needs_no_request(&desired) {
             published = Some(desired.clone());
         }
         if published.as_ref() == Some(&desired) {

@@ -1,6 +1,6 @@
 //! Reduces the election's state to a [`Snapshot`], which changes only when there is something new to publish.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use tokio::sync::watch;
 
@@ -19,6 +19,8 @@ pub(super) struct Snapshot {
     pub(super) lead: Option<Lead>,
     /// The end of this replica's last leadership, if any.
     pub(super) ended: Option<Ended>,
+    /// True while a former leader with a proxy leaves its label to its successor, so that the Service is never empty.
+    pub(super) keeps_label: bool,
 }
 
 /// A leadership of this replica.
@@ -39,13 +41,20 @@ pub(super) struct Ended {
 }
 
 /// Sends a new snapshot whenever the state to publish changes, until the election has ended.
-pub(super) async fn follow(mut watch: Watch, timer: BootTimer, identity: Identity, snapshots: watch::Sender<Snapshot>) {
+pub(super) async fn follow(
+    mut watch: Watch,
+    timer: BootTimer,
+    identity: Identity,
+    has_proxy: bool,
+    snapshots: watch::Sender<Snapshot>,
+) {
     let mut tracker = Tracker { identity, snapshot: Snapshot::default(), previous_holders: Vec::new() };
     watch.started(Watch::PUBLISH_WITHIN).await;
-    let mut is_first = true;
+    let (mut is_first, mut label) = (true, KeptLabel::default());
     loop {
         let (leadership, now) = (watch.leadership(), watch.now());
-        let snapshot = tracker.observe(&leadership, now);
+        let snapshot =
+            Snapshot { keeps_label: has_proxy && label.observe(&leadership, now), ..tracker.observe(&leadership, now) };
         snapshots.send_if_modified(|last| {
             let differs = std::mem::take(&mut is_first) || *last != snapshot;
             last.clone_from(&snapshot);
@@ -53,7 +62,7 @@ pub(super) async fn follow(mut watch: Watch, timer: BootTimer, identity: Identit
         });
         // Set a timer, because a hung election would not report the end of its leadership.
         let end = leadership.belief.as_ref().filter(|_| snapshot.lead.is_some()).map(|belief| belief.work_until);
-        let is_open = match watch.turned(&timer, end).await {
+        let is_open = match watch.turned(&timer, end.or(label.until.filter(|until| now < *until))).await {
             Ok(is_open) => is_open,
             // If the timer fails, keep publishing the election's updates.
             Err(_) => watch.changed().await,
@@ -68,9 +77,33 @@ pub(super) async fn follow(mut watch: Watch, timer: BootTimer, identity: Identit
 
 impl Snapshot {
     fn end(&mut self, reason: StepDown) {
+        self.keeps_label = false;
         if let Some(lead) = self.lead.take() {
             self.ended = Some(Ended { token: lead.token, reason });
         }
+    }
+}
+
+/// The time for which a former leader with a proxy keeps its label after it has seen another holder.
+const LABEL_OVERLAP: Duration = Duration::from_secs(5);
+
+/// The state behind [`Snapshot::keeps_label`].
+#[derive(Default)]
+struct KeptLabel {
+    has_led: bool,
+    until: Option<Moment>,
+}
+
+impl KeptLabel {
+    fn observe(&mut self, leadership: &Leadership, now: Moment) -> bool {
+        if leadership.belief.is_some() {
+            *self = Self { has_led: true, until: None };
+        } else if let Some(holder) = leadership.holder(now) {
+            // Requests cannot be forwarded to a holder without a proxy.
+            self.has_led &= holder.owner.address().is_some();
+            self.until.get_or_insert(now + LABEL_OVERLAP);
+        }
+        self.has_led && !leadership.is_leading(now) && self.until.is_none_or(|until| now < until)
     }
 }
 

@@ -1,5 +1,8 @@
 //! The names, labels and help texts of all metrics. A test compares the reference documentation with this list.
 
+use prometheus::core::Collector;
+use prometheus::{Error, GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
+
 /// The definition of one metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Definition {
@@ -91,6 +94,16 @@ definitions! {
         "Failed requests to the Kubernetes API, by target and error code."
     PUBLISH_PENDING "redleader_publish_pending" ["target"]
         "1 if the state published in Kubernetes differs from the actual state, or is unknown."
+    PROXY_REQUESTS "redleader_proxy_requests_total" ["lock", "outcome"]
+        "Requests to the proxy, by outcome; a connection on a tcp port counts as one."
+    PROXY_HOLD "redleader_proxy_hold_duration_seconds" ["lock"]
+        "Time for which the proxy held a request that no leader admitted at once."
+    PROXY_HELD "redleader_proxy_held_requests" ["lock"]
+        "Number of requests that the proxy is holding."
+    PROXY_CONNECTIONS "redleader_proxy_connections" ["lock"]
+        "Number of open connections on the proxy ports and the peer port."
+    PROXY_CUT "redleader_proxy_connections_cut_total" ["lock"]
+        "Connections that the proxy aborted because they outlasted a leadership."
     LOOP_LAG "redleader_event_loop_lag_seconds" []
         "Largest event loop lag in the last one to two minutes."
     LOOP_AGE "redleader_loop_tick_age_seconds" []
@@ -99,4 +112,22 @@ definitions! {
         "The running version."
     MASTER_STATUS "leader_election_master_status" ["name"]
         "1 if this replica is the leader, under the metric name that Kubernetes components use; name is the lock."
+}
+
+pub(super) fn counter(registry: &Registry, of: Definition) -> Result<IntCounterVec, Error> {
+    register(registry, IntCounterVec::new(Opts::new(of.name, of.help), of.labels)?)
+}
+
+pub(super) fn gauge(registry: &Registry, of: Definition) -> Result<GaugeVec, Error> {
+    register(registry, GaugeVec::new(Opts::new(of.name, of.help), of.labels)?)
+}
+
+pub(super) fn histogram(registry: &Registry, of: Definition, buckets: &[f64]) -> Result<HistogramVec, Error> {
+    let opts = HistogramOpts::new(of.name, of.help).buckets(buckets.to_vec());
+    register(registry, HistogramVec::new(opts, of.labels)?)
+}
+
+fn register<M: Collector + Clone + 'static>(registry: &Registry, metric: M) -> Result<M, Error> {
+    registry.register(Box::new(metric.clone()))?;
+    Ok(metric)
 }

@@ -7,6 +7,7 @@ mod running;
 use std::io;
 use std::ops::ControlFlow;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::{Signal, getpid, set_child_subreaper};
@@ -30,6 +31,7 @@ use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::output::exit::ExitCode;
 use crate::output::log::LogSettings;
+use crate::proxy::Gate;
 use redleader_core::event::StepDown;
 use redleader_core::name::Identity;
 use redleader_core::reply::Token;
@@ -82,6 +84,8 @@ pub struct Wrapper {
     restarts: Backoff,
     hooks: Backoff,
     state: Rc<WorkState>,
+    /// The proxy's gate, which opens after `--on-elected` and empties before CMD is stopped.
+    gate: Option<Arc<Gate>>,
     /// The number of consecutive times that CMD has failed soon after its start.
     failures: u32,
     /// True if CMD has been started, in this or an earlier leadership.
@@ -150,7 +154,13 @@ impl Wrapper {
     ///
     /// # Errors
     /// Fails if a signal handler or timer cannot be set up, or if this process cannot become a subreaper.
-    pub fn new(plan: Plan, watch: Watch, requests: Requests, state: Rc<WorkState>) -> io::Result<Self> {
+    pub fn new(
+        plan: Plan,
+        watch: Watch,
+        requests: Requests,
+        state: Rc<WorkState>,
+        gate: Option<Arc<Gate>>,
+    ) -> io::Result<Self> {
         set_child_subreaper(Some(getpid()))?;
         // Do not forward ignored signals. With a terminal, `Suspension` handles Ctrl-Z.
         let is_job = is_job();
@@ -174,6 +184,7 @@ impl Wrapper {
             restarts,
             hooks,
             state,
+            gate,
             failures: 0,
             has_started: false,
         })
@@ -201,9 +212,13 @@ impl Wrapper {
         let mut code = None;
         let may_start = self.run_on_elected(token).await?;
         if may_start == Some(true) {
+            self.gate.iter().for_each(|gate| gate.open(token));
             code = self.run_main(token).await?;
         }
         self.pause(token, Duration::MAX).await?;
+        if let Some(gate) = &self.gate {
+            gate.emptied().await;
+        }
         let reason = match self.phase(token, clock::now()) {
             LeadershipPhase::SteppingDown { reason, .. } | LeadershipPhase::Over { reason } => reason,
             LeadershipPhase::Leading { .. } => StepDown::Expired,

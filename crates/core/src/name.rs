@@ -3,6 +3,7 @@
 
 use std::borrow::Borrow;
 use std::fmt;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use thiserror::Error;
@@ -173,7 +174,8 @@ pub type Nonce = [u8; 16];
 /// A fingerprint of where a process runs, used for lock recovery. A process that has one starts each nonce with it.
 pub type HostFingerprint = [u8; 8];
 
-/// The value of the lock's key: `identity:nonce` for a redleader replica, anything for other programs.
+/// The value of the lock's key: `identity:nonce` for a redleader replica, `identity:ADDRESS:nonce` for one with a
+/// proxy, and anything for other programs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Owner(Arc<str>);
 
@@ -181,7 +183,14 @@ impl Owner {
     /// Creates the owner value of an attempt.
     #[must_use]
     pub fn new(identity: &Identity, nonce: Nonce) -> Self {
-        Self(format!("{identity}:{}", encode_nonce(nonce)).into())
+        Self::with_address(identity, None, nonce)
+    }
+
+    /// Creates the owner value of an attempt, with the address of the replica's peer port if it has one.
+    #[must_use]
+    pub fn with_address(identity: &Identity, address: Option<&SocketAddr>, nonce: Nonce) -> Self {
+        let address = address.map(|address| format!("{address}:")).unwrap_or_default();
+        Self(format!("{identity}:{address}{}", encode_nonce(nonce)).into())
     }
 
     /// Returns the value that reserves a released lock for `identity`. It is the common prefix of that replica's owner
@@ -226,10 +235,24 @@ impl Owner {
     /// Returns the identity, if the value has the form of a redleader owner value.
     #[must_use]
     pub fn identity(&self) -> Option<&str> {
-        let (identity, nonce) = self.0.rsplit_once(':')?;
+        self.parts().map(|(identity, _)| identity)
+    }
+
+    /// Returns the address of the peer port, if the value is that of a replica with a proxy.
+    #[must_use]
+    pub fn address(&self) -> Option<SocketAddr> {
+        self.parts()?.1
+    }
+
+    fn parts(&self) -> Option<(&str, Option<SocketAddr>)> {
+        let (rest, nonce) = self.0.rsplit_once(':')?;
+        let (identity, address) = match rest.split_once(':') {
+            Some((identity, address)) => (identity, Some(address.parse().ok()?)),
+            None => (rest, None),
+        };
         let is_nonce =
             nonce.len() == 22 && nonce.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-'));
-        (is_nonce && Identity::parse(identity).is_ok()).then_some(identity)
+        (is_nonce && Identity::parse(identity).is_ok()).then_some((identity, address))
     }
 }
 

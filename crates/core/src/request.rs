@@ -54,8 +54,8 @@ pub enum Request {
     Drain,
     /// Campaign again after [`Request::Drain`], and end the cooldown of a [`Request::Resign`].
     Undrain,
-    /// Check the lock now, because a user is waiting to see the next leader. Only a replica that is draining or in
-    /// cooldown does so.
+    /// Check the lock now, because a user or a held request is waiting for the next leader. This does not shorten the
+    /// back-off after a lost attempt.
     Check,
     /// The app's health.
     Health(bool),

@@ -37,6 +37,7 @@ mod view;
 mod tests;
 
 use std::collections::VecDeque;
+use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +45,7 @@ use std::time::Duration;
 use crate::event::{AcquireOutcome, Event, StepDown};
 use crate::lock_config::LockConfig;
 use crate::moment::Moment;
-use crate::name::{Identity, Nonce};
+use crate::name::{Identity, Nonce, Owner};
 use crate::node_tracker::NodeTracker;
 use crate::reply::{
     AttemptId, Claim, Ended, Kind, NodeEvent, NodeIndex, NodeRequest, Operation, Outcome, Reply, Successor, quorum,
@@ -128,8 +129,13 @@ impl Core {
             phase: Phase::Waiting { check_at: now },
             releasing: None,
             actions: VecDeque::new(),
-            config: Config { identity, lock_config, guarded, quorum, seed },
+            config: Config { identity, address: None, lock_config, guarded, quorum, seed },
         }
+    }
+
+    /// Adds the address of the replica's peer port to each owner value. Must be called before the first attempt.
+    pub fn advertise(&mut self, address: SocketAddr) {
+        self.config.address = Some(Box::new(address));
     }
 
     /// Returns true if the next attempt has no nonce yet.
@@ -263,9 +269,9 @@ impl Core {
                 self.check_soon(now);
             }
             Request::Check => {
-                let is_in_cooldown = self.eligibility.draining || self.cooldown_at(now).is_some();
-                if is_in_cooldown && matches!(self.phase, Phase::Waiting { .. }) {
-                    self.phase = Phase::Waiting { check_at: now };
+                // Lock recovery has its own timer, which leaves its release time to reach the nodes.
+                if let (Phase::Waiting { check_at }, None) = (&mut self.phase, self.recovery.recovered_owner()) {
+                    *check_at = (*check_at).min(now.max(self.standby.back_off_until));
                 }
             }
             Request::Health(healthy) => self.handle_health(now, *healthy),
@@ -381,6 +387,12 @@ impl Core {
     /// Returns the lock's durations. While another field is borrowed mutably, use `self.config.timing()` instead.
     fn timing(&self) -> &Timing {
         self.config.timing()
+    }
+
+    /// Uses up the nonce for a new owner value.
+    fn next_owner(&mut self) -> Option<Owner> {
+        let nonce = self.sequences.nonce.take()?;
+        Some(Owner::with_address(&self.config.identity, self.config.address.as_deref(), nonce))
     }
 
     fn next_round(&mut self) -> u64 {

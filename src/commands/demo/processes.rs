@@ -1,8 +1,9 @@
 //! Starts and stops the demo's replicas, and its Redis nodes unless the user provided some.
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
@@ -38,6 +39,10 @@ pub(super) struct Processes {
     pub(super) target: Target,
     environment: Environment,
     all: Vec<Process>,
+    /// The web server behind every proxy.
+    app: SocketAddr,
+    /// The latest proxy port of each replica, by name.
+    pub(super) proxy_ports: BTreeMap<String, u16>,
     /// `None` if the user provided the Redis nodes.
     server: Option<Server>,
     /// One flag per Redis node, true if it responded at startup. Empty until the demo may have written keys.
@@ -79,6 +84,8 @@ impl Processes {
             target: Target { lock, nodes: config.nodes.clone(), lease: None, timing: config.timing.clone() },
             environment: config.environment.clone(),
             all: Vec::new(),
+            app: super::load::start_app().map_err(DemoError::io("cannot start a web server"))?,
+            proxy_ports: BTreeMap::new(),
             server: None,
             answered: Vec::new(),
         })
@@ -153,6 +160,10 @@ impl Processes {
             "off",
         ]);
         command.args(["--log-level", "info", "--log-format", "json", "--control", &self.control(process).to_string()]);
+        let ports = free_ports(2).map_err(DemoError::io("cannot find free ports for a proxy"))?;
+        command.arg(format!("--proxy=http:127.0.0.1:{}={}", ports[0], self.app));
+        command.arg(format!("--peer-address=127.0.0.1:{}", ports[1]));
+        self.proxy_ports.insert(name.to_owned(), ports[0]);
         self.environment.apply(command.as_std_mut());
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = command.spawn().map_err(DemoError::io(format!("cannot start replica {name}")))?;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::error::DemoError;
+use super::load::Load;
 use super::processes::{Election, Processes};
 use super::screen::Screen;
 use crate::backoff::sleep;
@@ -24,6 +25,9 @@ const PERIOD: Duration = Duration::from_millis(50);
 const FAILED_NODE: usize = 1;
 /// The number of extends that show that the leader does not need the failed node.
 const EXTENDS: u32 = 3;
+
+/// The number of requests before the handover, and again after it.
+const REQUESTS: usize = 200;
 
 /// The state of the demo.
 pub(super) struct Scenario<'a> {
@@ -151,6 +155,9 @@ impl<'a> Scenario<'a> {
         self.screen.section("The leader stops")?;
         let old = self.leader();
         self.check_leader()?;
+        let standbys = self.processes.proxy_ports.iter().filter(|(name, _)| **name != old.name);
+        let mut load = Load::start(&standbys.map(|(_, port)| *port).collect::<Vec<_>>());
+        load.more(REQUESTS).await;
         self.processes.stop(old.process).await?;
         let wait = Wait::new(old.process, Duration::ZERO, format!("{} steps down", old.name));
         while self.processes.log(old.process).stepped_down.is_none() {
@@ -165,6 +172,10 @@ impl<'a> Scenario<'a> {
         self.screen.print(format_args!("{} was stopped with SIGTERM: it stepped down, released the lock", old.name))?;
         self.screen.print("and exited with code 0.")?;
         self.screen.highlight(format_args!("{} leads, {gap} after {} stepped down.", new.name, old.name))?;
+        let (all, failed) = load.more(REQUESTS).await;
+        drop(load);
+        self.screen.print("Meanwhile, clients sent POST requests through the standbys' proxies.")?;
+        self.screen.highlight(format_args!("{failed} of {all} requests failed."))?;
         self.restart(&old.name).await
     }
 

@@ -163,6 +163,10 @@ problems! {
     ShortDuration "short-duration" Warning
         "client-go up to v0.26 waits only for its own duration, so there can be two leaders"
         "lower --ttl to that duration until those replicas are gone";
+    /// The leader does not admit calls from this replica's proxy.
+    Proxy "proxy" Warning
+        "requests to that port are held, and then fail"
+        "use the same --proxy on all replicas, allow their peer ports in network policies, and check the leader's app";
     /// The Kubernetes API is unavailable.
     Kubernetes "kubernetes" Warning
         "leadership works, but is not published in Kubernetes"

@@ -18,6 +18,7 @@ use crate::driver::watch::End;
 use crate::http::Endpoints;
 use crate::output::exit::ExitCode;
 use crate::output::log;
+use crate::proxy::Proxy;
 use crate::supervisor::{Programs, StopPlan, StopSignals, WorkState, Wrapper, restart_on_panic};
 use crate::{kubernetes, leadership_file};
 use redleader_core::request::Request;
@@ -49,7 +50,8 @@ impl ShutdownTimes {
         let hook = stop_plan.as_ref().map_or(Duration::ZERO, StopPlan::hook_timeout);
         let release = timing.node_timeout() * 2;
         let timeout = timing.stop_timeout() + timing.handover_delay() + hook + timing.ttl() + release + HANG_LIMIT;
-        Self { stop_plan, stops_within, timeout }
+        let proxy = config.proxy.as_ref().map_or(Duration::ZERO, |_| timing.ttl() + timing.stop_timeout());
+        Self { stop_plan, stops_within: stops_within.max(proxy + rest), timeout: timeout + proxy }
     }
 }
 
@@ -66,6 +68,7 @@ fn shutdown_without_work(config: &Config) -> Duration {
 /// The components that run until the process exits.
 pub(super) struct Components {
     pub(super) work: Option<Wrapper>,
+    pub(super) proxy: Option<Proxy>,
     pub(super) app_ports: Vec<u16>,
     pub(super) state: Rc<WorkState>,
     pub(super) reporting: Reporting,
@@ -80,7 +83,7 @@ pub(super) async fn supervise(
     mut signals: StopSignals,
     limit: Duration,
 ) -> Result<u8, RunError> {
-    let Components { work, app_ports, state, reporting, listeners, endpoints } = components;
+    let Components { work, proxy, app_ports, state, reporting, listeners, endpoints } = components;
     let (stop, stopped) = watch::channel(false);
     let mut serving = listeners.serve(&endpoints, &stopped);
     let mut code = work.is_none().then_some(ExitCode::Success.code());
@@ -107,6 +110,9 @@ pub(super) async fn supervise(
         pod_termination.outlive_app(&app_ports).await.map_err(|err| RunError::System("a timer", err))?;
     }
     let election = async {
+        if let Some(proxy) = proxy {
+            proxy.stop().await;
+        }
         // An error means that the election has ended, which is returned below.
         let _ = endpoints.requests.send(Request::Shutdown).await;
         Ok(watch.ended().await)

@@ -10,13 +10,19 @@ use super::recovery::ends_with_programs;
 use crate::cli::{Environment, OWN_CONTROL_VARIABLE};
 use crate::config::{Config, Target};
 use crate::http::Endpoints;
+use crate::proxy::Proxy;
 use crate::supervisor::{Containment, Inherited, Plan, Programs, StopPlan, WorkState, Wrapper};
 
 /// Creates the wrapper, if there is a plan, and the state that it shares. Must be called inside a tokio runtime.
-pub(super) fn wrapper(plan: Option<Plan>, endpoints: &Endpoints) -> Result<(Option<Wrapper>, Rc<WorkState>), RunError> {
+pub(super) fn wrapper(
+    plan: Option<Plan>,
+    endpoints: &Endpoints,
+    proxy: Option<&Proxy>,
+) -> Result<(Option<Wrapper>, Rc<WorkState>), RunError> {
     let state = Rc::new(WorkState::default());
     let Endpoints { watch, requests, .. } = endpoints;
-    let wrapper = plan.map(|plan| Wrapper::new(plan, watch.clone(), requests.clone(), Rc::clone(&state)));
+    let wrapper =
+        plan.map(|plan| Wrapper::new(plan, watch.clone(), requests.clone(), Rc::clone(&state), proxy.map(Proxy::gate)));
     Ok((wrapper.transpose().map_err(|err| RunError::System("the wrapper", err))?, state))
 }
 

@@ -6,6 +6,7 @@ use std::io;
 use std::os::fd::AsFd as _;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use nix::sys::signal::Signal::{self, SIGINT, SIGTSTP, SIGTTIN, SIGTTOU};
 use rustix::process::getpid;
 use tracing::{debug, error, info, warn};
@@ -55,6 +56,7 @@ impl Wrapper {
         let mut foreground = None;
         let mut cgroup_check = std::pin::pin!(warn_of_cgroup_escape(token));
         loop {
+            let gate = self.gate.clone().filter(|gate| !gate.is_empty());
             let wake_at = self.update_watchdog(token, role, began, &mut child, &mut kill_at);
             end.was_stopped |= kill_at.is_some() && end.status.is_none();
             self.timer.arm(wake_at)?;
@@ -78,6 +80,7 @@ impl Wrapper {
                 changed = self.watch.changed(), if !self.is_election_over => self.is_election_over = !changed,
                 // The signal that stops this replica must not kill the cleanup hook.
                 Some(signal) = self.signals.recv(), if role != Role::OnSteppedDown => child.forward(signal),
+                Some(()) = OptionFuture::from(gate.as_ref().map(|gate| gate.emptied())) => {}
                 never = &mut cgroup_check => match never {},
                 fired = self.timer.fired() => {
                     fired?;
@@ -204,9 +207,11 @@ impl Wrapper {
                 child.set_times(times);
             }
         }
+        let has_requests = self.gate.as_ref().is_some_and(|gate| !gate.is_empty());
         let kill_at = match phase {
             LeadershipPhase::Leading { .. } => None,
             LeadershipPhase::SteppingDown { .. } if role == Role::OnSteppedDown => None,
+            LeadershipPhase::SteppingDown { reason, .. } if reason.is_voluntary() && has_requests => None,
             LeadershipPhase::SteppingDown { reason, .. } => Some((reason, now + plan.stop_timeout())),
             LeadershipPhase::Over { reason } => Some((reason, now)),
         };

@@ -8,7 +8,6 @@ use super::{Core, release_of};
 use crate::event::{AcquireOutcome, Event};
 use crate::moment::Moment;
 use crate::mutant::{Bug, has};
-use crate::name::Owner;
 use crate::node_tracker::lower_median;
 use crate::reply::{Claim, Ended, NodeIndex, Operation, Outcome, Reply, Token, Verdict};
 use crate::tally::{Ballot, Tally};
@@ -23,8 +22,7 @@ const MIN_RETRY_DELAY: Duration = Duration::from_millis(1);
 
 impl Core {
     pub(super) fn start_attempt(&mut self, now: Moment) {
-        let new_owner = || Some(Owner::new(&self.config.identity, self.sequences.nonce.take()?));
-        let Some(owner) = self.recovery.recovered_owner().cloned().or_else(new_owner) else { return };
+        let Some(owner) = self.recovery.recovered_owner().cloned().or_else(|| self.next_owner()) else { return };
         self.recovery.dead_holder = None;
         self.sequences.attempts += 1;
         let nodes = self.nodes.len();

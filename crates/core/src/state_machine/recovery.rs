@@ -89,7 +89,7 @@ impl Core {
     /// Creates the owner value of the first attempt, and its reservation. The reservation lasts until the dead
     /// process's last promise has run out, because this process may die too.
     fn reserve_recovered_owner(&mut self, now: Moment, dead: &Owner) -> Option<Successor> {
-        let mut owner = Owner::new(&self.config.identity, self.sequences.nonce.take()?);
+        let mut owner = self.next_owner()?;
         if has(Bug::RecoveryReusesOwner) {
             owner = dead.clone();
         }

@@ -1,5 +1,6 @@
 //! The data that the core keeps across phases, grouped by subject.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +19,8 @@ use crate::timing::Timing;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Config {
     pub(super) identity: Identity,
+    /// The address of the peer port, boxed because few elections have one.
+    pub(super) address: Option<Box<SocketAddr>>,
     pub(super) lock_config: Arc<LockConfig>,
     pub(super) guarded: bool,
     pub(super) quorum: usize,

@@ -1,0 +1,36 @@
+//! The wait in a pod's `preStop` hooks, which keeps the app and the proxy running until both are no longer needed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use tokio::sync::Semaphore;
+
+use super::endpoints::Endpoints;
+use super::response::line;
+use crate::backoff::sleep;
+use redleader_core::leadership::State::SteppingDown;
+
+/// The time that every Kubernetes node gets to remove a terminating pod from its Services.
+const ROUTING_DELAY: Duration = Duration::from_secs(5);
+/// The limit of concurrent waits on `--listen`, so that they cannot use up the connections that probes need.
+static WAITS: Semaphore = Semaphore::const_new(64);
+
+/// Serves `/drained`, for the app's container. It changes nothing, because `--listen` is unauthenticated.
+pub(super) async fn drained(State(endpoints): State<Arc<Endpoints>>) -> Response {
+    match WAITS.try_acquire() {
+        Ok(_permit) => wait(&endpoints).await,
+        Err(_) => line(StatusCode::SERVICE_UNAVAILABLE, "too many requests are waiting: try again"),
+    }
+}
+
+/// Answers after the routing delay, and not before a step-down has ended.
+pub(super) async fn wait(endpoints: &Endpoints) -> Response {
+    sleep(ROUTING_DELAY).await;
+    let mut watch = endpoints.watch.clone();
+    while watch.leadership().state(watch.now()) == SteppingDown && watch.changed().await {}
+    let (leadership, now) = endpoints.leadership();
+    line(StatusCode::OK, watch.reason(&leadership, now))
+}
