@@ -2,7 +2,9 @@
 //!
 //! There are two threads, each with its own tokio runtime: one for the election and its backend, and one for HTTP,
 //! signals and the wrapper. A metrics scrape therefore cannot delay an extend, and `/livez` can detect a hung election.
-//! The proxy, if any, has a thread of its own. The process shuts down when the election, the wrapper or an HTTP server ends.
+//! The proxy, if any, has a thread of its own.
+//!
+//! The process shuts down when the election, the wrapper or an HTTP server ends.
 
 mod error;
 mod listeners;

@@ -1,15 +1,16 @@
 //! Validates and rewrites the heads of requests and responses. hyper has parsed their framing, and writes it anew.
 
 use hyper::header::{
-    CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderMap, HeaderName, HeaderValue, TE, TRANSFER_ENCODING, UPGRADE,
+    CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderMap, HeaderName, HeaderValue, TE, TRAILER, TRANSFER_ENCODING,
+    UPGRADE,
 };
 use hyper::{Method, Request, Response, StatusCode, Version};
 
 pub(super) const TOKEN: HeaderName = HeaderName::from_static("redleader-token");
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
-/// The headers that are removed in both directions. CGI and WSGI servers would read `redleader_token` as the token.
-const REMOVED: [&str; 7] =
-    ["connection", "keep-alive", "proxy-connection", "te", "upgrade", "http2-settings", "redleader_token"];
+const HOP_BY_HOP: [&str; 6] = ["connection", "keep-alive", "proxy-connection", "te", "upgrade", "http2-settings"];
+/// The spellings that CGI and WSGI servers would mistake for the proxy's own headers.
+const ALIASES: [&str; 4] = ["redleader_token", "x_forwarded_for", "x_forwarded-for", "x-forwarded_for"];
 
 /// Returns false for a request that the app could frame or route differently than the proxy.
 pub(super) fn is_valid<B>(request: &Request<B>) -> bool {
@@ -29,6 +30,10 @@ pub(super) fn prepare_request<B>(request: &mut Request<B>, client: Option<&Heade
     let may_upgrade = has_item(headers, CONNECTION, "upgrade") && !items(headers, UPGRADE).any(is_h2c);
     let wants_trailers = has_item(headers, TE, "trailers");
     remove_hop_by_hop(headers, may_upgrade);
+    // hyper forwards only declared trailers, and some servers merge them into the headers.
+    if has_item(headers, TRAILER, "redleader-token") || has_item(headers, TRAILER, "redleader_token") {
+        headers.remove(TRAILER);
+    }
     if wants_trailers {
         headers.insert(TE, HeaderValue::from_static("trailers"));
     }
@@ -60,7 +65,8 @@ fn remove_hop_by_hop(headers: &mut HeaderMap, keeps_upgrade: bool) {
     // `Connection` must not remove a header that frames or routes the message.
     let is_essential = |name: &HeaderName| [HOST, CONTENT_LENGTH, TRANSFER_ENCODING].contains(name);
     let is_hop = |name: &&HeaderName| {
-        REMOVED.contains(&name.as_str()) || has_item(headers, CONNECTION, name.as_str()) && !is_essential(name)
+        let is_listed = HOP_BY_HOP.contains(&name.as_str()) || ALIASES.contains(&name.as_str());
+        is_listed || has_item(headers, CONNECTION, name.as_str()) && !is_essential(name)
     };
     let removed: Vec<HeaderName> = headers.keys().filter(is_hop).cloned().collect();
     for name in removed.into_iter().filter(|name| !(keeps_upgrade && *name == UPGRADE)) {
