@@ -11,9 +11,11 @@ global: {imageRegistry: ""}
 commonLabels: {}
 commonAnnotations: {}
 image: {repository: redleader, tag: "", digest: "", pullPolicy: ""}
-# Your chart defines the container. Only the first port, the resources, and the presence of an image and a command are
-# used.
+# Your chart defines the container. Only the ports, the resources, and the presence of an image and a command are used.
+# `redleader.appProbes` also reads `startupProbe`, `readinessProbe`, `livenessProbe` and `lifecycle`.
 app: {image: "", command: [], port: null, ports: [], resources: {}, serviceAccountToken: false}
+# The proxy requires mode `label`, and the templates that README.md lists for it.
+proxy: {enabled: false, protocol: http, maxConnections: null}
 wrap: {enabled: false, onExit: "", onLost: "", stopSignal: "", onElected: "", onSteppedDown: "", hookTimeout: ""}
 preferZones: []
 appReady: {detect: true, check: "", every: "", failures: null, grace: ""}

@@ -47,7 +47,8 @@ app:
   args: []
   # The port on which the app serves requests. Without a port, no Service is created.
   port: null
-  # Additional ports. Each has a `name` and a `port`, and optionally `servicePort`, `protocol` and `appProtocol`.
+  # Additional ports. Each has a `name` and a `port`, and optionally `servicePort`, `protocol`, `appProtocol` and
+  # `proxy`. `proxy` is `http` or `tcp`; it defaults to `http` if `appProtocol` is `http` or `kubernetes.io/ws`.
   ports: []
   # The app's environment variables.
   env: []
@@ -68,12 +69,22 @@ app:
   readinessProbe: {}
   # The app's liveness probe. Not allowed with `wrap.enabled`, because a standby does not run the app.
   livenessProbe: {}
-  # The app's lifecycle hooks. Not allowed with `wrap.enabled`.
+  # The app's lifecycle hooks. Not allowed with `wrap.enabled`. With `proxy.enabled`, a `preStop` hook must first request
+  # `/drained`.
   lifecycle: {}
   # The app's security context. The default complies with Pod Security `restricted`; null omits it.
   securityContext:
     allowPrivilegeEscalation: false
     capabilities: {drop: [ALL]}
+
+proxy:
+  # Route the Service through redleader's proxy, which passes requests only to the leader's app and holds them during a
+  # handover. Requires a port and mode `label`. docs/guides/proxy.md describes it.
+  enabled: false
+  # The protocol of `app.port`: `http` for plain HTTP/1.1 and WebSocket, or `tcp` for TLS, gRPC and databases.
+  protocol: http
+  # Maximum number of connections that each replica's proxy accepts. Defaults to 10000.
+  maxConnections: null
 
 wrap:
   # Run `app.command` under `redleader run --`, so that it runs only on the leader. Use this for workers that serve no
@@ -217,13 +228,14 @@ connectTimeout: ""
 # Step down after this many failed extend rounds, even before the deadline. 0 disables the limit.
 maxFailedExtends: 0
 # Time for which a resigning leader keeps the lock after it announces its step-down, so that the Service updates first.
-# Defaults to 1.5 s in mode `label`, 3 s in the other modes, and 0 s with `wrap` without a port.
+# Defaults to 1.5 s in mode `label`, 3 s in the other modes, and 0 s with `proxy.enabled` or with `wrap` without a port.
 handoverDelay: ""
 # Time allowed for the app to stop. With `wrap.enabled`, redleader then kills it. With a sidecar, the kubelet kills it
 # after `terminationGracePeriodSeconds`.
 stopTimeout: 10s
 # The pod's termination grace period. The chart checks that it covers drain (5 s), stopTimeout or handoverDelay, and the
-# election's shutdown. Defaults to 30, or 40 on a Lease.
+# election's shutdown. Defaults to 30, or 40 on a Lease. With `proxy.enabled` it must cover two more stop timeouts, and
+# defaults to that minimum.
 terminationGracePeriodSeconds: null
 
 publish:
@@ -273,6 +285,7 @@ pdb:
 
 networkPolicy:
   # Allow only the replicas to reach the chart's own Redis nodes, and only the sources below to reach redleader's port.
+  # The app's ports and proxy ports stay open, and only the replicas may reach the proxy's peer port.
   enabled: false
   # Sources outside the pod that may read metrics and `/leader`, as `from` in a NetworkPolicy. If empty, all are
   # allowed.
@@ -350,7 +363,8 @@ logLevel: info
 # Extra environment variables for redleader, as in a pod spec.
 extraEnv: []
 # Resources of redleader's container. With `wrap.enabled`, those of the app apply. Requests default to 10m and 16Mi. If
-# only the app has a CPU limit, this container gets one too, and its requests default to its limits.
+# only the app has a CPU limit, this container gets one too, and its requests default to its limits. With
+# `proxy.enabled`, requests default to 100m and 32Mi, and a memory limit of `32Mi` becomes 256Mi.
 resources:
   requests: {}
   limits: {memory: 32Mi}

@@ -7,6 +7,9 @@
 {{- if not (or .Values.redis.addresses .Values.lease.enabled) -}}
 {{- fail "redis.addresses is missing: list the nodes, such as redis.addresses={redis-a:6379,redis-b:6379,redis-c:6379}, or set lease.enabled=true" -}}
 {{- end -}}
+{{- if .Values.proxy.enabled -}}
+{{- fail "proxy.enabled is not supported by the injector, which does not change an app's ports and hooks: use the redleader chart or the library chart" -}}
+{{- end -}}
 {{- $known := dict "REDIS" "redis.addresses" "LEASE" "lease.enabled" "TTL" "ttl" "CLOCK_MARGIN" "clockMargin" "GRACE" "grace" "QUARANTINE" "quarantine" "REDIS_USERNAME" "redis.username" "REDIS_PASSWORD_FILE" "redis.existingSecret" -}}
 {{- range $name, $_ := .Values.settings -}}
 {{- if not (regexMatch "^REDLEADER_[A-Z_]+$" $name) }}{{ fail (printf "settings.%s must be an environment variable of redleader, in capitals and with REDLEADER_ in front" $name) }}{{ end -}}

@@ -9,6 +9,7 @@ and adds the result to its argument: (dict "context" CONTEXT "mode" MODE)
 {{- $all := mergeOverwrite (index .context.Values "redleader-lib" | deepCopy) (deepCopy $own) -}}
 {{- $_ := set $all "mode" .mode -}}
 {{- $_ := set $all "nodes" (dict "enabled" false) -}}
+{{- $_ := set $all "proxy" (dict "enabled" false) -}}
 {{- /* The caller sets the Lease name for each pod. */}}
 {{- $_ := set $all.lease "name" "of-each-pod" -}}
 {{- /* For these values, null means omit instead of use the default. */}}

@@ -2,6 +2,7 @@
 {{- define "redleader.checks" -}}{{- include "redleader.values" . -}}
 {{- include (ternary "redleader.checkLease" "redleader.checkNodes" .Values.lease.enabled) . -}}
 {{- include "redleader.checkApp" . -}}
+{{- if .Values.proxy.enabled }}{{ include "redleader.checkProxy" . }}{{ end -}}
 {{- include "redleader.checkLabels" . -}}
 {{- if include "redleader.onlyLeaderReady" . -}}
 {{- if .Values.pdb.enabled -}}
@@ -63,7 +64,7 @@
 {{- range include "redleader.ports" . | fromJsonArray -}}
 {{- $port := printf "%d/%s" (int64 .port) (.protocol | default "TCP") -}}
 {{- if eq $port (first $usedPorts) -}}
-{{- fail (printf "the app's port %d is redleader's own: set listen to another one, such as :%d" (int64 .port) (ternary 9798 9797 (eq $ours 9797))) -}}
+{{- fail (printf "the app's port %d is redleader's own: set listen to another one, such as :%d" (int64 .port) (ternary (ternary 9799 9798 $.Values.proxy.enabled) 9797 (eq $ours 9797))) -}}
 {{- else if has $port $usedPorts -}}
 {{- fail (printf "app.ports has the port %s twice: leave one out" $port) -}}
 {{- else if has .name $names -}}

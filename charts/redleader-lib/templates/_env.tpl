@@ -51,6 +51,7 @@ duplicate names. (list VARIABLES…)
   valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
 {{- end }}
 {{- include "redleader.publishEnv" . }}
+{{- include "redleader.proxyEnv" . }}
 {{- end -}}
 
 {{/* An address without a host means all IPv4 and IPv6 addresses. Older images do not support that form. */}}
@@ -72,8 +73,17 @@ Returns the app's ports as a JSON array of `name`, `port`, `servicePort`, `proto
 {{- toJson $ports -}}
 {{- end -}}
 
+{{/*
+Returns the ports of the app's container. They include the proxy ports, because before Kubernetes 1.33 a Service cannot
+resolve the name of a native sidecar's port.
+*/}}
 {{- define "redleader.containerPorts" -}}
+{{- range include "redleader.proxiedPorts" . | fromJsonArray }}
+- {name: {{ toYaml .name }}, containerPort: {{ int64 .proxyPort }}, protocol: TCP}
+- {name: {{ .direct }}, containerPort: {{ int64 .port }}, protocol: TCP}
+{{- else }}
 {{- range include "redleader.ports" . | fromJsonArray }}
 - {name: {{ toYaml .name }}, containerPort: {{ int64 .port }}, protocol: {{ .protocol | default "TCP" }}}
+{{- end }}
 {{- end }}
 {{- end -}}

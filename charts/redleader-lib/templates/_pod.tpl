@@ -2,8 +2,10 @@
 
 {{- define "redleader.terminationGracePeriodSeconds" -}}{{- include "redleader.values" . -}}
 {{- $needed := include "redleader.terminationNeeded" . | int64 -}}
-{{- $given := .Values.terminationGracePeriodSeconds | int64 -}}
-{{- if lt $given $needed -}}
+{{- $given := ternary $needed .Values.terminationGracePeriodSeconds (kindIs "invalid" .Values.terminationGracePeriodSeconds) | int64 -}}
+{{- if and .Values.proxy.enabled (lt $given $needed) -}}
+{{- fail (printf "terminationGracePeriodSeconds %d is less than %d, which the handover, the app's shutdown and the proxy's last requests can take with proxy.enabled, stopTimeout %s and ttl %s: raise it to %d, or lower those" $given $needed .Values.stopTimeout .Values.ttl $needed) -}}
+{{- else if lt $given $needed -}}
 {{- fail (printf "terminationGracePeriodSeconds %d is less than %d, which drain, stopTimeout %s (or handoverDelay %s) and the end of an election with ttl %s can take together: raise it to %d, or lower those" $given $needed .Values.stopTimeout (include "redleader.handoverDelay" .) .Values.ttl $needed) -}}
 {{- end -}}
 {{- $given -}}
@@ -13,6 +15,9 @@
 {{- define "redleader.probes" -}}{{- include "redleader.values" . -}}
 ports:
   - {name: redleader, containerPort: {{ include "redleader.port" . }}, protocol: TCP}
+  {{- if .Values.proxy.enabled }}
+  - {name: redleader-peer, containerPort: {{ include "redleader.peerPort" . }}, protocol: TCP}
+  {{- end }}
   {{- if .Values.wrap.enabled }}
   {{- include "redleader.containerPorts" . | nindent 2 }}
   {{- end }}
@@ -34,11 +39,15 @@ readinessProbe:
   timeoutSeconds: 1
   failureThreshold: 1
 {{- end }}
+{{- if .Values.proxy.enabled }}
+# A terminating replica hands over first, and forwards requests until the Service has removed the pod.
+{{- else }}
 # A terminating replica stops campaigning, but keeps a lock that it holds until its app has exited.
+{{- end }}
 lifecycle:
   preStop:
     exec:
-      command: [{{ include "redleader.binary" . }}, drain]
+      command: [{{ include "redleader.binary" . }}, drain{{ if .Values.proxy.enabled }}, --handover{{ end }}]
 {{- end -}}
 
 {{- define "redleader.binary" -}}{{- include "redleader.values" . -}}{{ ternary "/run/redleader/bin/redleader" "/redleader" .Values.wrap.enabled }}{{- end -}}
@@ -81,7 +90,7 @@ it is an init container that copies the binary to a volume shared with the app.
 {{- /* The binary rejects a bare 1 as ambiguous. */}}
 {{- $withApp := set (omit . "RedleaderDetect") "RedleaderDetect" (regexReplaceAll "^1$" (include "redleader.detect" .) "1,") }}
 - {{ include "redleader.container" $withApp | nindent 2 | trim }}
-  # A native sidecar: the app gets SIGTERM first, and the lock is extended until the app has exited.
+  # A native sidecar: the app gets SIGTERM first, and {{ ternary "the proxy runs" "the lock is extended" .Values.proxy.enabled }} until the app has exited.
   restartPolicy: Always
 {{- end }}
 {{- end -}}
@@ -94,7 +103,7 @@ imagePullPolicy: {{ . }}
 {{- with .Values.securityContext }}
 securityContext: {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with include "redleader.resources" . | fromJson }}
+{{- with include (ternary "redleader.resources" "redleader.proxyResources" (empty .RedleaderRunsProxy)) . | fromJson }}
 resources: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
@@ -117,7 +126,8 @@ below 100m would delay extends.
 {{- $own := deepCopy .Values.resources -}}
 {{- $given := deepCopy ($own.requests | default dict) -}}
 {{- range .Values.defaultRequests }}{{ $_ := unset $given . }}{{ end -}}
-{{- $limits := dict "cpu" "100m" "memory" (($own.limits).memory | default $given.memory | default "32Mi") -}}
+{{- $defaults := .RedleaderLimits | default (dict "cpu" "100m" "memory" "32Mi") -}}
+{{- $limits := dict "cpu" $defaults.cpu "memory" (($own.limits).memory | default $given.memory | default $defaults.memory) -}}
 {{- range $key, $request := pick $given "cpu" "memory" -}}
 {{- if ge (include "redleader.quantity" $request | float64) (get $limits $key | include "redleader.quantity" | float64) }}{{ $_ := set $limits $key $request }}{{ end -}}
 {{- end -}}
@@ -134,7 +144,7 @@ below 100m would delay extends.
 {{/* The redleader container, used as the sidecar or as a pod's only container. */}}
 {{- define "redleader.container" -}}{{- include "redleader.values" . -}}
 name: redleader
-{{ include "redleader.imageLines" . }}
+{{ include "redleader.imageLines" (set (omit . "RedleaderRunsProxy") "RedleaderRunsProxy" .Values.proxy.enabled) }}
 args: [run]
 env: {{- include "redleader.env" . | nindent 2 }}
 {{ include "redleader.probes" . }}

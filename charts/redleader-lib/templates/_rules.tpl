@@ -34,6 +34,7 @@ Unless the rule is `literal`, text with a placeholder is checked only against `n
 {{- $signalWords := printf "%s, SIG%s" $signals (replace ", " ", SIG" $signals) -}}
 {{- $blank := `[\pZ\p{Cf}]` -}}
 defaults: {global: {}, openshift: false, image: {repository: redleader}, app: {image: ""}, wrap: {enabled: false}, appReady: {detect: true},
+  proxy: {enabled: false, protocol: http},
   redis: {existingSecretKey: password, tls: {enabled: false}}, nodes: {count: 3}, lease: {enabled: false}, publish: {}, pdb: {}, rbac: {create: true},
   serviceAccount: {create: true}, clockMargin: 10%, stopTimeout: 10s, listen: ":9797", logLevel: info}
 forms:
@@ -60,7 +61,7 @@ rules:
 - {map: true, needs: [name], values: ["extraEnv[]", "app.env[]"]}
 - {form: label, values: [commonLabels.*, serviceAccount.labels.*]}
 - form: switch
-  values: [openshift, wrap.enabled, appReady.detect, app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, lease.enabled, pdb.enabled,
+  values: [openshift, wrap.enabled, proxy.enabled, appReady.detect, app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, lease.enabled, pdb.enabled,
     publish.label, publish.condition, publish.events, publish.deletionCost, rbac.create, serviceAccount.create, allReplicasStopped]
   variables: [ALLOW_UNSEEN_FAILOVER, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
 - form: notSwitch
@@ -94,6 +95,7 @@ rules:
 - {values: [clockMargin], variables: [CLOCK_MARGIN], literal: true, compact: true, pattern: '0*([1-4]?\d(\.\d)?|50(\.0)?) *%', never: '^[0. ]*%', must: 'be above 0% and up to 50%, with at most one decimal, such as 12.5%'}
 - {form: number, values: [maxFailedExtends, terminationGracePeriodSeconds], variables: [MAX_FAILED_EXTENDS]}
 - {form: number, from: 1, values: [appReady.failures], variables: [APP_READY_FAILURES]}
+- {form: number, from: 1, to: 1000000, values: [proxy.maxConnections], variables: [PROXY_MAX_CONNECTIONS]}
 - {form: number, from: 1, to: 15, values: [nodes.count]}
 - {form: number, from: 1, to: 65535, values: [app.port, "app.ports[].port"]}
 - {form: number, to: 255, variables: [IF_HELD]}
@@ -117,6 +119,8 @@ rules:
 - {values: [mode], oneOf: [label, readiness, gate]}
 - {values: [strategy.type], oneOf: [Recreate, RollingUpdate]}
 - {values: ["app.ports[].protocol"], oneOf: [TCP, UDP, SCTP]}
+- {values: [proxy.protocol, "app.ports[].proxy"], oneOf: [http, tcp]}
+- {variables: [PROXY, PEER_ADDRESS], references: true, never: '^', must: 'not be set, because the proxy also needs container ports and preStop hooks: use proxy.enabled in the redleader chart or the library chart'}
 - {values: [logLevel], variables: [LOG_LEVEL], oneOf: [error, warn, info, debug, trace]}
 - {variables: [LOG_FORMAT], oneOf: [auto, text, json]}
 - {variables: [PRIORITY], oneOf: [high, medium, low]}

@@ -14,6 +14,7 @@ Returns the running workload as JSON, or {} if there is none. The result is cach
   ordered    true if a StatefulSet starts its pods one at a time
   others     the candidates, if the workload is ambiguous
   images     the images of the pod template
+  proxyPorts its proxy ports, as strings
 */}}
 {{- define "redleader.running" -}}{{- include "redleader.values" . -}}
 {{- if not (hasKey . "RedleaderRunning") -}}
@@ -82,9 +83,13 @@ the fallback is the release's workload that runs redleader. If there are several
 {{- $_ := set $facts "replicas" $replicas -}}
 {{- $_ := set $facts "wanted" ($workload.spec.replicas | default 0 | int64) -}}
 {{- $_ := set $facts "contender" (include "redleader.contenderOfPod" $pod | fromJson) -}}
-{{- $images := list -}}
-{{- range concat ($pod.initContainers | default list) $pod.containers }}{{ $images = append $images .image }}{{ end -}}
+{{- $images := list -}}{{- $proxyPorts := list -}}
+{{- range concat ($pod.initContainers | default list) $pod.containers -}}
+{{- $images = append $images .image -}}
+{{- range .env }}{{ if eq .name "REDLEADER_PROXY" }}{{ range regexFindAll "[0-9]+=" (get . "value") -1 }}{{ $proxyPorts = append $proxyPorts (trimSuffix "=" .) }}{{ end }}{{ end }}{{ end -}}
+{{- end -}}
 {{- $_ := set $facts "images" $images -}}
+{{- $_ := set $facts "proxyPorts" $proxyPorts -}}
 {{- $_ := set $facts "before" (get $annotations "redleader.dev/nodes-before") -}}
 {{- $_ := set $facts "rolls" (or $isUnobserved (lt ($status.updatedReplicas | default 0 | int64) $replicas)) -}}
 {{- $_ := set $facts "selector" $workload.spec.selector.matchLabels -}}

@@ -72,12 +72,12 @@ before the deadline. Returns nothing if the binary's default should apply.
 {{/*
 Returns the time for which a resigning leader keeps the lock after it announces its step-down, so that the Service can
 update. It allows one second for the kubelet's probe (if the Service follows readiness), one for kube-proxy, and a
-margin.
+margin. The proxy forwards requests in the meantime, and needs no delay.
 */}}
 {{- define "redleader.handoverDelay" -}}
 {{- if .Values.handoverDelay -}}
 {{- .Values.handoverDelay -}}
-{{- else if not (include "redleader.hasTraffic" .) -}}
+{{- else if or .Values.proxy.enabled (not (include "redleader.hasTraffic" .)) -}}
 0s
 {{- else -}}
 {{- ternary "3s" "1500ms" (ne (include "redleader.onlyLeaderReady" .) "") -}}
@@ -87,12 +87,14 @@ margin.
 {{/*
 Returns the longest time that a pod can take to terminate, in whole seconds. It is the sum of the `redleader drain`
 limit (5 s), the time for the app, the wrapped command or a handover in progress, and the election's shutdown limit (the
-TTL, two node timeouts and 2 s).
+TTL, two node timeouts and 2 s). The proxy adds two stop timeouts: the app stops only after the handover, and the proxy
+then finishes its requests, for at most the TTL and one stop timeout.
 */}}
 {{- define "redleader.terminationNeeded" -}}
 {{- $timing := include "redleader.timing" . | fromJson -}}
 {{- $handover := include "redleader.handoverDelay" . | include "redleader.milliseconds" | int64 -}}
 {{- $sum := add 5000 (max (int64 $timing.stop) $handover) (int64 $timing.ttl) (mul 2 (int64 $timing.node)) 2000 -}}
+{{- if .Values.proxy.enabled }}{{ $sum = add $sum (mul 2 (int64 $timing.stop)) }}{{ end -}}
 {{- div (add $sum 999) 1000 -}}
 {{- end -}}
 

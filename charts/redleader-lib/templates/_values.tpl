@@ -161,7 +161,7 @@ variable can only be resolved in the pod.
 {{/* Sets the values that are derived from other values. */}}
 {{- define "redleader.deriveValues" -}}
 {{- $_ := set . "ttl" (.ttl | default (ternary "15s" "8s" .lease.enabled)) -}}
-{{- if kindIs "invalid" .terminationGracePeriodSeconds }}{{ $_ := set . "terminationGracePeriodSeconds" (ternary 40 30 .lease.enabled) }}{{ end -}}
+{{- if and (kindIs "invalid" .terminationGracePeriodSeconds) (not .proxy.enabled) }}{{ $_ := set . "terminationGracePeriodSeconds" (ternary 40 30 .lease.enabled) }}{{ end -}}
 {{- if .autoscaled }}{{ $_ := unset . "replicas" }}{{ end -}}
 {{- range $context := ternary (list .securityContext .nodes.podSecurityContext) list .openshift | compact -}}
 {{- range list "runAsUser" "runAsGroup" "fsGroup" }}{{ if has (get $context . | int) (list 999 65532) }}{{ $_ := unset $context . }}{{ end }}{{ end -}}

@@ -2,8 +2,7 @@
 {{- define "redleader.app" -}}
 name: app
 image: {{ include "redleader.imageOf" (dict "context" . "image" .Values.app.image "digest" .Values.app.imageDigest) | quote }}
-{{- $fields := list "imagePullPolicy" "securityContext" "resources" "envFrom" "startupProbe" "readinessProbe" "livenessProbe" "lifecycle" }}
-{{- range $field := concat $fields (ternary list (list "command" "args") .Values.wrap.enabled) }}
+{{- range $field := list "imagePullPolicy" "securityContext" "resources" "envFrom" }}
 {{- with get $.Values.app $field }}
 {{ dict $field . | toYaml }}
 {{- end }}
@@ -14,6 +13,12 @@ args: {{- concat .Values.app.command (.Values.app.args | default list) | toYaml 
 env: {{- include "redleader.mergedEnv" (list (include "redleader.env" . | fromYamlArray) .Values.app.env) | trim | nindent 2 }}
 {{ include "redleader.probes" . }}
 {{- else }}
+{{- include "redleader.appProbes" . }}
+{{- range $field := list "command" "args" }}
+{{- with get $.Values.app $field }}
+{{ dict $field . | toYaml }}
+{{- end }}
+{{- end }}
 {{- /* The sidecar's URL, which serves /readyz, /leader and the fencing token. */}}
 {{- $url := dict "name" "REDLEADER_URL" "value" (printf "http://127.0.0.1:%s" (include "redleader.port" .)) }}
 env: {{- include "redleader.mergedEnv" (list (list $url) .Values.app.env) | trim | nindent 2 }}

@@ -14,6 +14,17 @@ spec:
         - {port: {{ int64 .port }}, protocol: {{ .protocol | default "TCP" }}}
         {{- end }}
     {{- end }}
+    {{- with include "redleader.openProxyPorts" . | fromJsonArray }}
+    - ports:
+        {{- range . }}
+        - {port: {{ . }}, protocol: TCP}
+        {{- end }}
+    # The peer port has no authentication.
+    - ports: [{port: {{ include "redleader.peerPort" $ }}, protocol: TCP}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "redleader.selectorLabels" $ | nindent 14 }}
+    {{- end }}
     # By number: some network plugins do not resolve the names of a native sidecar's ports.
     - ports: [{port: {{ include "redleader.port" . }}, protocol: TCP}]
       {{- with .Values.networkPolicy.from }}

@@ -1,6 +1,10 @@
 {{- include "redleader.values" . -}}
 {{- with include "redleader.ports" . | fromJsonArray }}
+{{- if $.Values.proxy.enabled }}
+# New connections go to the leader's proxy port. A former leader forwards the requests that still reach it.
+{{- else }}
 # New connections go to the leader. Open connections stay with a former leader until the app closes them.
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata: {{- include "redleader.metadata" (dict "context" $ "name" (include "redleader.hostName" $) "labels" $.Values.service.labels "annotations" $.Values.service.annotations) | nindent 2 }}
