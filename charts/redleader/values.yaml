@@ -69,8 +69,8 @@ app:
   readinessProbe: {}
   # The app's liveness probe. Not allowed with `wrap.enabled`, because a standby does not run the app.
   livenessProbe: {}
-  # The app's lifecycle hooks. Not allowed with `wrap.enabled`. With `proxy.enabled`, a `preStop` hook must first request
-  # `/drained`.
+  # The app's lifecycle hooks. Not allowed with `wrap.enabled`. With `proxy.enabled`, a `preStop` hook must first
+  # request `/drained`.
   lifecycle: {}
   # The app's security context. The default complies with Pod Security `restricted`; null omits it.
   securityContext:
