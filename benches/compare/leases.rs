@@ -35,7 +35,7 @@ struct Figures {
 }
 
 pub fn measure() -> Text {
-    let cluster = PathBuf::from(setting("CLUSTER_DIR").expect("scripts/test bench sets it"));
+    let cluster = PathBuf::from(setting("CLUSTER_DIR").expect("scripts/bench sets it"));
     let all = [3, 100].map(|count| (count, side_by_side(&cluster, count)));
     let mut lines = Vec::new();
     for (count, sides) in &all {

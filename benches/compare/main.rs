@@ -2,7 +2,7 @@
 //! `make bench PART=rounds`.
 //!
 //! This binary starts servers and contenders, sends them requests in turn, and collects their timings. The measured
-//! code runs in separate processes, which `scripts/test bench` builds from `benches/contender`.
+//! code runs in separate processes, which `scripts/bench` builds.
 
 #![allow(
     unreachable_pub,
@@ -19,17 +19,19 @@ mod many;
 mod numbers;
 mod page;
 mod process;
+mod proxy;
 mod readyz;
 mod release;
 mod rounds;
 mod scripts;
 mod side;
 mod window;
+mod wrk;
 
 /// A part of the page: its name on the command line, and the function that measures it.
 type Part = (&'static str, fn() -> page::Text);
 
-const PARTS: [Part; 9] = [
+const PARTS: [Part; 10] = [
     ("rounds", rounds::nearby),
     ("far", rounds::far_or_broken),
     ("hung", hung::measure),
@@ -37,6 +39,7 @@ const PARTS: [Part; 9] = [
     ("leases", leases::measure),
     ("many", many::measure),
     ("readyz", readyz::measure),
+    ("proxy", proxy::measure),
     ("release", release::measure),
     ("release-scripts", scripts::measure),
 ];

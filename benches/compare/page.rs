@@ -9,14 +9,14 @@ const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/RESULTS.md");
 const HEAD: &str = "\
 # Benchmark results
 
-`make bench` generates this page, which compares redleader with other lock implementations on one host.
+`make bench` generates this page, which compares redleader with other lock implementations and with HAProxy on one host.
 [Performance](../docs/reference/performance.md) summarises the results.
 ";
 
 const METHOD: &str = "
 All contenders in a table use the same nodes and alternate in short windows, so background load affects them equally.
 A pair of figures is p50 / p99.
-A ratio below 1 means that redleader is faster.
+A ratio of times below 1 means that redleader is faster.
 ";
 
 /// A section of the page.
@@ -95,7 +95,8 @@ fn versions() -> Vec<String> {
     ]
 }
 
-fn output_of(program: &str, words: &[&str]) -> String {
+/// Runs a program and returns its standard output, which is empty if the program is missing.
+pub fn output_of(program: &str, words: &[&str]) -> String {
     let output = Command::new(program).args(words).output().map(|output| output.stdout).unwrap_or_default();
     String::from_utf8_lossy(&output).trim().to_owned()
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use test_support::{boot_ms, cache};
 
-/// Returns the path of a binary: `contender` from `scripts/test bench`, or the Go peer from `scripts/setup`.
+/// Returns the path of a binary: `contender` from `scripts/bench`, or the Go peer from `scripts/setup`.
 fn program(name: &str) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     match name {

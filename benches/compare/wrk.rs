@@ -1,0 +1,60 @@
+//! HTTP load from wrk, and the CPU affinity of the processes under that load.
+
+use std::process::Command;
+use std::time::Duration;
+
+use test_support::{SOON, TempDir, run};
+
+/// The duration of one run, in seconds.
+pub const SECONDS: u64 = 2;
+
+/// A script that prints unrounded results. It defines no other hook, so wrk runs no Lua for each request.
+const REPORT: &str = r#"
+function done(summary, latency)
+    local e = summary.errors
+    local errors = e.connect + e.read + e.write + e.status + e.timeout
+    print("result", summary.requests, summary.duration, latency:percentile(50), errors)
+end
+"#;
+
+/// The result of one run.
+pub struct Load {
+    pub requests: f64,
+    pub duration_us: f64,
+    pub p50_us: f64,
+}
+
+/// Runs wrk on one CPU. Panics if a request fails, because a quick error would count as throughput.
+pub fn load(address: &str, connections: u32, cpu: u32) -> Load {
+    let directory = TempDir::new();
+    let mut command = Command::new("taskset");
+    command.args(["--cpu-list", &cpu.to_string(), "wrk", "--threads", "1", "--connections", &connections.to_string()]);
+    command.args(["--duration", &SECONDS.to_string(), "--script"]).arg(directory.write("report.lua", REPORT));
+    command.arg(format!("http://{address}/"));
+    let output = run("wrk", command, Duration::from_secs(SECONDS) + SOON);
+    let result = output.stdout.lines().find_map(|line| line.strip_prefix("result")).unwrap_or_default();
+    let numbers: Vec<f64> = result.split_whitespace().map(|number| number.parse().unwrap()).collect();
+    match numbers[..] {
+        [requests, duration_us, p50_us, 0.0] if requests > 0.0 => Load { requests, duration_us, p50_us },
+        _ => panic!("wrk or one of its requests failed:\n{}{}", output.stdout, output.stderr),
+    }
+}
+
+/// Returns the first two CPUs that this process may use.
+pub fn two_cpus() -> [u32; 2] {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let list = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:")).unwrap();
+    let mut cpus = list.trim().split(',').flat_map(|range| {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        first.parse::<u32>().unwrap()..=last.parse().unwrap()
+    });
+    [(); 2].map(|()| cpus.next().expect("this benchmark needs two CPUs"))
+}
+
+/// Restricts all threads of a process to one CPU.
+pub fn pin(pid: u32, cpu: u32) {
+    let mut command = Command::new("taskset");
+    command.args(["--all-tasks", "--cpu-list", "--pid", &cpu.to_string(), &pid.to_string()]);
+    let output = run("taskset", command, SOON);
+    assert_eq!(output.code, 0, "{}", output.stderr);
+}
