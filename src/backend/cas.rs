@@ -40,7 +40,7 @@ pub struct CasNode {
     pub(super) state: CasBackend,
     store: Arc<dyn Store>,
     lock: Option<LockId>,
-    call: Option<(CallId, Job<Called>)>,
+    calls: Vec<(CallId, Job<Called>)>,
     changes: Option<mpsc::Receiver<Option<Stored>>>,
     last_failure: ErrorDetail,
 }
@@ -49,7 +49,7 @@ impl CasNode {
     /// Creates the backend. The store is not called until the lock sends a request.
     #[must_use]
     pub fn new(store: Arc<dyn Store>, timing: &Timing) -> Self {
-        Self { state: CasBackend::new(timing), store, lock: None, call: None, changes: None, last_failure: None }
+        Self { state: CasBackend::new(timing), store, lock: None, calls: Vec::new(), changes: None, last_failure: None }
     }
 
     /// Registers the lock. If `wants_wakeups` is set, returns the store's watch, which the caller must spawn.
@@ -67,18 +67,20 @@ impl CasNode {
         loop {
             while let Some(action) = self.state.poll_action() {
                 match action {
-                    Action::Call(id, call) => self.call = Some((id, Arc::clone(&self.store).call(call))),
+                    Action::Call(id, call) => self.calls.push((id, Arc::clone(&self.store).call(call))),
                     Action::Reply(reply) => events.push_back(ClientEvent::Reply(lock, reply, self.last_failure.take())),
                     Action::Report(event) => events.push_back(ClientEvent::Node(Some(lock), event, None)),
                     Action::Woken => events.push_back(ClientEvent::Woken(lock)),
                 }
             }
-            if let Some((id, call)) = &mut self.call
-                && let Poll::Ready(called) = call.as_mut().poll(cx)
-            {
+            self.calls.retain(|(id, _)| self.state.awaits(*id));
+            let finished = self.calls.iter_mut().find_map(|(id, call)| match call.as_mut().poll(cx) {
+                Poll::Ready(called) => Some((*id, called)),
+                Poll::Pending => None,
+            });
+            if let Some((id, called)) = finished {
                 let called = called.map_err(|failure| self.last_failure.insert(Arc::new(failure)).kind);
-                self.state.handle_response(clock::now(), *id, called);
-                self.call = None;
+                self.state.handle_response(clock::now(), id, called);
             } else if let Some(Poll::Ready(Some(stored))) = self.changes.as_mut().map(|changes| changes.poll_recv(cx)) {
                 self.state.handle_change(clock::now(), stored);
             } else {

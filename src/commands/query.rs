@@ -48,7 +48,7 @@ impl LockReader {
     /// Fails if the process is out of file descriptors, or if the backend is a Lease and the process is not in a pod.
     pub fn start(target: Target) -> io::Result<Self> {
         let (client, inbox) = match &target.lease {
-            Some(lease) => LockClient::on_cas_backend(lease.connect(&target.timing)?, target.timing.node_timeout())?,
+            Some(lease) => LockClient::on_cas_backend(lease.connect(&target.timing)?, target.timing.round_timeout())?,
             None => LockClient::start(target.nodes.clone(), &target.lock, false)?,
         };
         let nodes = vec![Node { is_dialled: target.lease.is_some(), ..Node::default() }; target.names().len()];
@@ -86,7 +86,7 @@ impl LockReader {
 
     /// Returns a deadline that allows for connecting and one request, or `limit` if that is earlier.
     fn deadline(&self, limit: Option<Moment>) -> Moment {
-        let deadline = clock::now() + self.target.timing.connect_timeout() + self.target.timing.node_timeout();
+        let deadline = clock::now() + self.target.timing.connect_timeout() + self.target.timing.round_timeout();
         limit.map_or(deadline, |limit| limit.min(deadline))
     }
 

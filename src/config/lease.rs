@@ -64,9 +64,8 @@ pub(super) fn adapt(config: &mut TimingConfig, is_ttl_default: bool, errors: &mu
     if config.ttl < MIN_TTL || config.ttl.subsec_nanos() > 0 {
         return errors.add("--ttl", ValueError::TooSmall("5s with --lease, in whole seconds"));
     }
-    let extend_every = *config.extend_every.get_or_insert(config.ttl / 5);
-    config.node_timeout.get_or_insert(extend_every.min(config.ttl / 5));
-    if extend_every < Duration::from_secs(1) {
+    *config = config.clone().for_lease();
+    if config.extend_every.is_some_and(|every| every < Duration::from_secs(1)) {
         errors.add("--renew-every", ValueError::TooSmall("1s with --lease"));
     }
 }

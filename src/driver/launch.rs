@@ -91,7 +91,7 @@ impl Election {
         let ElectionConfig { timing, guarded, app_grace, rank, seed, explain } = config;
         // Changes that depend only on time are published within a quarter of the TTL.
         let tick = timing.ttl() / 4;
-        let node_timeout = nodes.iter().map(|node| node.node_timeout).max().unwrap_or(timing.node_timeout());
+        let node_timeout = nodes.iter().map(|node| node.node_timeout).max().unwrap_or(timing.round_timeout());
         let lock_config =
             LockConfig { nodes: names, list: fingerprint(nodes.iter().map(|node| &node.url)).into(), timing };
         let (lock_config, nodes) = handle.share(lock_config, nodes);

@@ -73,6 +73,8 @@ pub struct Api {
     is_token_rejected: AtomicBool,
     /// The timeout of one request.
     limit: Duration,
+    /// The timeout that the server is asked to apply.
+    server_limit: Duration,
     /// The upper bound on a `Retry-After` delay.
     max_retry_after: Duration,
     /// The `Date` header of the latest response.
@@ -112,14 +114,19 @@ impl Api {
             busy_until: Mutex::new(clock::now()),
             is_token_rejected: AtomicBool::new(false),
             limit: REQUEST_LIMIT,
+            // With equal timeouts, the server never applies a stale request late.
+            server_limit: REQUEST_LIMIT,
             max_retry_after: MAX_RETRY_AFTER,
             date: Mutex::default(),
         })
     }
 
     /// Adapts the client for the Lease backend, which has its own timeout and cannot wait for `Retry-After`.
+    ///
+    /// API priority and fairness lets a request queue for a quarter of its server-side timeout, so that timeout is four
+    /// times as long. A late write is harmless here, because it is conditional.
     pub(super) fn for_lock(self, limit: Duration) -> Self {
-        Self { limit, max_retry_after: Duration::ZERO, ..self }
+        Self { limit, server_limit: limit * 4, max_retry_after: Duration::ZERO, ..self }
     }
 
     /// Returns the server's time in whole seconds, as of its latest response.
@@ -137,8 +144,7 @@ impl Api {
         Objects { api: self, requests: request::Request::new(K::url_path(&(), namespace)) }
     }
 
-    /// Returns a channel that changes whenever the connection pool is replaced. Callers must then restart their
-    /// watches.
+    /// Returns a channel that changes whenever callers must restart their watches.
     pub(super) fn reconnects(&self) -> watch::Receiver<u64> {
         self.reconnects.subscribe()
     }
@@ -150,10 +156,9 @@ impl Api {
     ) -> Result<T, Failure> {
         let mut request = request.map_err(|err| Failure::new(Code::Other, err.to_string()))?;
         let name = format!("{} {}", request.method().as_str().to_lowercase(), request.uri().path());
-        // Set a server-side timeout equal to the client's, so that the server never applies a stale request late.
         let query = request.uri().query().map(|query| query.trim_matches('&')).filter(|query| !query.is_empty());
         let query = query.map(|query| format!("{query}&")).unwrap_or_default();
-        let uri = format!("{}?{query}timeout={}", request.uri().path(), Short(self.limit));
+        let uri = format!("{}?{query}timeout={}", request.uri().path(), Short(self.server_limit));
         *request.uri_mut() = parse(&name, &uri)?;
         let connection = *self.reconnects.borrow();
         let exchange = async {
@@ -164,8 +169,11 @@ impl Api {
                 .map_err(|err| Failure::new(Code::Other, format!("{name}: not the expected object: {err}")))
         };
         let result = self.limited(&name, exchange).await;
-        if let Err(Failure { code: Code::Timeout, .. }) = &result {
-            self.reconnect(connection);
+        match result.as_ref().map_err(|failure| failure.code) {
+            Err(Code::Timeout) => self.reconnect(connection),
+            // A new connection may reach another API server, and uses the current CA. Watches have their own.
+            Err(Code::TooMany | Code::Server | Code::Connect | Code::Tls) => self.replace_pool(),
+            Ok(_) | Err(_) => {}
         }
         result
     }
@@ -229,16 +237,24 @@ impl Api {
         Err(Failure::of_response(name, parts.status, &body))
     }
 
-    /// Replaces the connection pool and reloads the CA, unless that has already happened since generation `connection`.
+    /// Replaces all connections, unless that has already happened since generation `connection`.
     fn reconnect(&self, connection: u64) {
-        if *self.reconnects.borrow() != connection {
-            return;
+        if *self.reconnects.borrow() == connection {
+            self.replace_pool();
+            self.restart_watches();
         }
+    }
+
+    pub(super) fn restart_watches(&self) {
+        self.reconnects.send_modify(|count| *count += 1);
+    }
+
+    /// Replaces the connection pool and reloads the CA.
+    fn replace_pool(&self) {
         // Keep the old client if the files cannot be read.
         if let Ok(client) = Client::try_from(self.config.clone()) {
             *self.client.lock().unwrap_or_else(PoisonError::into_inner) = client;
         }
-        self.reconnects.send_modify(|count| *count += 1);
     }
 }
 

@@ -14,7 +14,7 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tracing::warn;
 
 use super::api::{Api, Objects};
@@ -26,6 +26,7 @@ use super::rbac::{self, Permission};
 use super::watching::keep_watching;
 use crate::backend::cas::{Called, CasNode, Job, Store};
 use crate::backend::redis::error::Failure as BackendFailure;
+use crate::backoff::sleep;
 use crate::metrics::publishing::Code;
 use crate::wall_clock;
 use redleader_core::cas::{Call, Entry, Response, Stored};
@@ -36,6 +37,9 @@ use redleader_core::timing::Timing;
 
 /// The duration assumed for a Lease that specifies none, which is client-go's default.
 const DEFAULT_DURATION: Duration = Duration::from_secs(15);
+
+/// The time by which the watch may lag behind a response before it is restarted.
+const MAX_WATCH_LAG: Duration = Duration::from_secs(2);
 
 /// The Lease that stores the lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,8 +65,17 @@ impl LeaseLock {
     /// Fails with a [`ConnectError`](super::ConnectError) if this process is not running in a pod.
     pub fn connect(&self, timing: &Timing) -> io::Result<CasNode> {
         // The client must time out before the election does, so that it drops connections that may be dead.
-        let api = Api::connect(self.proxy.as_ref()).map_err(io::Error::other)?.for_lock(timing.node_timeout() * 9 / 10);
-        Ok(CasNode::new(Arc::new(LeaseStore { api, lease: self.clone() }), timing))
+        let api =
+            Api::connect(self.proxy.as_ref()).map_err(io::Error::other)?.for_lock(timing.round_timeout() * 9 / 10);
+        Ok(CasNode::new(
+            Arc::new(LeaseStore {
+                api,
+                lease: self.clone(),
+                answered: watch::Sender::new(0),
+                watched: watch::Sender::new(0),
+            }),
+            timing,
+        ))
     }
 
     /// Describes the missing RBAC permissions and the rules that grant them in one line. Returns `None` if none is
@@ -79,6 +92,9 @@ impl LeaseLock {
 struct LeaseStore {
     api: Api,
     lease: LeaseLock,
+    /// The `resourceVersion` of the latest response, and of the latest watch event.
+    answered: watch::Sender<u64>,
+    watched: watch::Sender<u64>,
 }
 
 impl Store for LeaseStore {
@@ -87,7 +103,9 @@ impl Store for LeaseStore {
     }
 
     fn watch(self: Arc<Self>, changes: mpsc::Sender<Option<Stored>>) -> Job<()> {
+        let watched = self.watched.clone();
         let note = move |object: Option<Value>| {
+            watched.send_modify(|version| *version = object.as_ref().map_or(*version, resource_version));
             // Ignore a Lease that cannot be used as a lock. The next call reports the error.
             if let Ok(stored) = object.map(read).transpose() {
                 let _ = changes.try_send(stored);
@@ -96,7 +114,11 @@ impl Store for LeaseStore {
         };
         Box::pin(async move {
             let leases = self.leases();
-            tokio::join!(keep_watching(&self.api, &leases, &self.lease.name, note), self.report_permissions());
+            tokio::join!(
+                keep_watching(&self.api, &leases, &self.lease.name, note),
+                self.restart_lagging_watch(),
+                self.report_permissions()
+            );
         })
     }
 }
@@ -120,11 +142,27 @@ impl LeaseStore {
             }
         };
         match sent {
-            Ok(Some(object)) => read(object).map(Response::Found),
+            Ok(Some(object)) => {
+                self.answered.send_replace(resource_version(&object));
+                read(object).map(Response::Found)
+            }
             Ok(None) => Ok(Response::Missing),
             Err(Failure { code: Code::Conflict, .. }) => Ok(Response::Conflict),
             Err(Failure { code: Code::NotFound, .. }) if matches!(call, Call::Replace(..)) => Ok(Response::Missing),
             Err(Failure { code, text }) => Err(BackendFailure::new(kind_of(code), text)),
+        }
+    }
+
+    /// Restarts the watch if it misses a version that a response has shown. Nothing else reveals that its API server has
+    /// vanished.
+    async fn restart_lagging_watch(&self) {
+        let mut answered = self.answered.subscribe();
+        while answered.changed().await.is_ok() {
+            let version = *answered.borrow_and_update();
+            sleep(MAX_WATCH_LAG).await;
+            if *self.watched.borrow() < version {
+                self.api.restart_watches();
+            }
         }
     }
 
@@ -154,6 +192,11 @@ const fn kind_of(code: Code) -> Kind {
     }
 }
 
+/// Returns the `resourceVersion`, which increases for each object, or 0 if it is not a number.
+fn resource_version(object: &Value) -> u64 {
+    object["metadata"]["resourceVersion"].as_str().and_then(|version| version.parse().ok()).unwrap_or(0)
+}
+
 /// Converts a Lease into a CAS entry and its version.
 fn read(object: Value) -> Result<Stored, BackendFailure> {
     let lease =
@@ -165,9 +208,9 @@ fn read(object: Value) -> Result<Stored, BackendFailure> {
             format!("it has a strategy, or the annotation {LOCK}"),
         ));
     }
-    if lease.metadata.uid.is_none() || lease.metadata.resource_version.is_none() {
+    let Some(uid) = lease.metadata.uid.filter(|_| lease.metadata.resource_version.is_some()) else {
         return Err(BackendFailure::new(Kind::Unknown, "the Lease has no uid or no resourceVersion"));
-    }
+    };
     let seconds = spec.lease_duration_seconds.and_then(|seconds| u64::try_from(seconds).ok());
     let holder = spec.holder_identity.filter(|holder| !holder.is_empty()).map(|holder| Owner::found(&holder));
     // A release that predates the object came from a backup or a manifest, so it is no evidence about the last holder.
@@ -185,7 +228,7 @@ fn read(object: Value) -> Result<Stored, BackendFailure> {
             .unwrap_or(0),
         renewed_us: renewed.and_then(|time| u64::try_from(time.as_microsecond()).ok()).unwrap_or(0),
     };
-    Ok(Stored { version: object.to_string().into(), entry })
+    Ok(Stored { object: uid.into(), version: object.to_string().into(), entry })
 }
 
 /// Writes `entry` into the Lease object, following client-go's conventions.

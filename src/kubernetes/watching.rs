@@ -47,7 +47,7 @@ pub(super) async fn keep_watching(
                     pause = backoff.pause(if is_forbidden { MAX_PAUSE_WITHOUT_PERMISSIONS } else { MAX_PAUSE });
                 }
             },
-            // The connection pool was replaced, and the watch's connection may be dead too.
+            // The watch's connection may be dead.
             _ = reconnects.changed() => {}
         }
         sleep(spread(pause, 0.5)).await;

@@ -5,6 +5,9 @@
 //! free once it has been unchanged for its duration on the local clock, and every write is conditional on the version
 //! that was evaluated. After each input the caller performs the actions from [`CasBackend::poll_action`], and it calls
 //! [`CasBackend::handle_timeout`] at [`CasBackend::poll_timeout`].
+//!
+//! There is no second node to fall back on, so a request keeps trying until its deadline. It repeats a failed call, and
+//! starts another call alongside a slow one.
 
 mod entry;
 mod rules;
@@ -13,6 +16,7 @@ mod seen;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use crate::kind::Cause;
 use crate::moment::{Moment, micros, signed};
 use crate::mutant::{Bug, has};
 use crate::name::Owner;
@@ -21,8 +25,10 @@ use crate::timing::Timing;
 pub use entry::{Call, Entry, Response, Stored, Version};
 use seen::{Seen, Step};
 
-/// The maximum number of store calls per request. More would be needed only against a writer that never stops.
-const MAX_CALLS: u8 = 8;
+/// The maximum number of responses per request. More would be needed only against a writer that never stops.
+const MAX_RESPONSES: u8 = 8;
+/// The shortest pause before a call is repeated.
+const MIN_PAUSE: Duration = Duration::from_millis(50);
 
 /// The ID that matches a response to its call.
 pub type CallId = u64;
@@ -30,7 +36,7 @@ pub type CallId = u64;
 /// An action that the caller must perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Call the store. Responses to earlier calls are now obsolete.
+    /// Call the store. The caller may cancel a call once [`CasBackend::awaits`] returns false for it.
     Call(CallId, Call),
     /// Deliver the single reply to a request.
     Reply(Reply),
@@ -43,24 +49,29 @@ pub enum Action {
 /// The state machine of a CAS backend: the last known state of the record, and the queued requests.
 #[derive(Clone, Debug)]
 pub struct CasBackend {
-    /// The time for which a write by this replica blocks other replicas.
-    validity: Duration,
-    /// The largest correction of the store's clock per response, in microseconds. The servers of one store can
-    /// disagree, and a clock step would cost the node its vote.
-    max_slew_us: i64,
+    timing: Timing,
+    /// The latest observation, from a response or from the watch.
     seen: Seen,
+    /// The latest observation from a response, which a lagging watch cannot overwrite.
+    read: Seen,
+    /// True if a write has met a conflict or has had no response, so that `seen` is probably out of date.
+    must_read: bool,
     /// The largest token seen. It survives a deletion of the record.
     token: Token,
     /// The store's clock minus the local clock, in microseconds.
     offset_us: Option<i64>,
     /// The owner value that this replica wrote last, and the time until which no other replica can have led.
     last_grant: Option<(Owner, Moment)>,
+    /// The end of the pause after the store has altered an acquire. Each further try would wake all replicas in vain.
+    altered_until: Moment,
     /// The versions on which acquires and extends were conditional. A write that got no response may still replace its
     /// version.
     attempted: Vec<Version>,
     /// The queued requests. Only the first calls the store.
     tasks: VecDeque<Task>,
-    calls: CallId,
+    /// The calls whose responses are awaited, oldest first.
+    in_flight: Vec<Sent>,
+    last_call: CallId,
     /// A watch event that arrived during a call. It may be newer than the response.
     deferred: Option<Option<Stored>>,
     actions: VecDeque<Action>,
@@ -70,14 +81,23 @@ pub struct CasBackend {
 #[derive(Clone, Debug)]
 struct Task {
     request: NodeRequest,
-    /// The time before the first call. A grant's validity runs from here (rule 10).
-    started_at: Moment,
+    /// The time before the call that the reply rests on. A grant's validity runs from here (rule 10).
+    sent: Moment,
     deadline: Moment,
-    /// The call in flight.
-    call: Option<Call>,
-    calls: u8,
-    /// True if the record was read for this task.
-    is_fresh: bool,
+    /// The time of the next step, unless a response comes first.
+    step_at: Moment,
+    responses: u8,
+    failures: u32,
+    /// The error to report at the deadline.
+    error: Kind,
+}
+
+/// A call in flight.
+#[derive(Clone, Debug)]
+struct Sent {
+    id: CallId,
+    call: Call,
+    at: Moment,
 }
 
 impl CasBackend {
@@ -85,15 +105,18 @@ impl CasBackend {
     #[must_use]
     pub fn new(timing: &Timing) -> Self {
         Self {
-            validity: timing.validity(),
-            max_slew_us: signed(micros(timing.max_clock_slew())),
+            timing: timing.clone(),
             seen: Seen::Unknown,
+            read: Seen::Unknown,
+            must_read: false,
             token: 0,
             offset_us: None,
             last_grant: None,
+            altered_until: Moment::default(),
             attempted: Vec::new(),
             tasks: VecDeque::new(),
-            calls: 0,
+            in_flight: Vec::new(),
+            last_call: 0,
             deferred: None,
             actions: VecDeque::new(),
         }
@@ -101,40 +124,61 @@ impl CasBackend {
 
     /// Queues a request. It supersedes every earlier request except a release.
     pub fn ask(&mut self, now: Moment, request: NodeRequest, deadline: Moment) {
-        let task = Task { request, started_at: now, deadline, call: None, calls: 0, is_fresh: false };
+        let task = Task { request, sent: now, deadline, step_at: now, responses: 0, failures: 0, error: Kind::Timeout };
         if task.request.what == Operation::Survey {
             return self.reply(now, task, Outcome::Survey { subscribers: None, list: None });
         }
         if let Some(older) = self.tasks.pop_back_if(|older| older.request.what.op() != Op::Release) {
             self.reply(now, older, Outcome::Unsent);
         }
+        if self.tasks.is_empty() {
+            // A slow write from the previous round of this leadership can still serve this one.
+            self.in_flight.retain(|sent| match (&sent.call, &task.request.what) {
+                (Call::Replace(_, entry), Operation::Extend(claim)) => entry.holder.as_ref() == Some(&claim.owner),
+                _ => false,
+            });
+        }
         self.last_grant.take_if(|_| task.request.what.op() == Op::Release);
         self.tasks.push_back(task);
         self.handle_timeout(now);
     }
 
+    /// Returns true if the response to this call can still be used.
+    #[must_use]
+    pub fn awaits(&self, id: CallId) -> bool {
+        self.in_flight.iter().any(|sent| sent.id == id)
+    }
+
     /// Handles the response to a call, which comes with the store's time in microseconds.
     pub fn handle_response(&mut self, now: Moment, id: CallId, response: Result<(Response, u64), Kind>) {
         self.handle_timeout(now);
-        let Some(mut task) = self.tasks.pop_front_if(|_| id == self.calls) else { return };
-        let is_write = matches!(task.call.take(), Some(Call::Replace(_, entry)) if !entry.is_marker());
-        if let Ok((Response::Found(stored), _)) = &response {
-            self.attempted.retain(|version| *version == stored.version);
-        }
-        match response.inspect(|(_, time_us)| self.note_time(now, *time_us)) {
-            Err(kind) => self.reply(now, task, Outcome::Failed(kind)),
-            Ok((Response::Found(stored), _)) if is_write => {
-                let outcome = self.note_written(now, &task, stored);
-                self.reply(now, task, outcome);
+        let Some(at) = self.in_flight.iter().position(|sent| sent.id == id) else { return };
+        let sent = self.in_flight.remove(at);
+        let Some(mut task) = self.tasks.pop_front() else { return };
+        let is_latest = id == self.last_call;
+        let outcome = match (response.inspect(|(_, time_us)| self.note_time(now, *time_us)), &sent.call) {
+            (Ok((Response::Found(stored), _)), Call::Replace(_, entry)) if !entry.is_marker() => {
+                task.sent = sent.at;
+                self.attempted.retain(|version| !is_latest || *version == stored.version);
+                Some(self.note_written(now, &task, entry, stored))
             }
-            Ok((response, _)) => {
-                match response {
-                    Response::Found(stored) => self.note(now, Some(stored)),
-                    Response::Missing => self.note(now, None),
-                    Response::Conflict => self.seen = Seen::Unknown,
-                }
-                self.tasks.push_front(Task { is_fresh: true, ..task });
+            (Ok((response, _)), call) if is_latest || *call == Call::Read => {
+                self.note_response(now, response);
+                task = Task { sent: sent.at, step_at: now, responses: task.responses + 1, ..task };
+                None
             }
+            (Err(kind), _) if is_latest && !task.retries(kind) => Some(Outcome::Failed(kind)),
+            (Err(kind), _) if is_latest => {
+                let pause = (MIN_PAUSE * (1 << task.failures.min(16))).min(self.timing.max_retry_pause());
+                task = Task { step_at: self.step_after(now, pause), failures: task.failures + 1, error: kind, ..task };
+                None
+            }
+            // A later call has taken over.
+            (Ok(_) | Err(_), _) => None,
+        };
+        match outcome {
+            Some(outcome) => self.finish(now, task, outcome),
+            None => self.tasks.push_front(task),
         }
         self.handle_timeout(now);
     }
@@ -162,19 +206,27 @@ impl CasBackend {
         self.note(now, stored);
     }
 
-    /// Fails the requests that have timed out, and starts the next step of the first remaining request.
+    /// Fails the requests that have timed out, and starts the next step of the first remaining request if it is due.
     pub fn handle_timeout(&mut self, now: Moment) {
-        while let Some(mut task) = self.tasks.pop_front_if(|task| task.call.is_none() || task.deadline <= now) {
-            if task.deadline <= now || task.calls == MAX_CALLS {
-                self.reply(now, task, Outcome::Failed(Kind::Timeout));
+        while let Some(mut task) = self.tasks.pop_front_if(|task| task.step_at.min(task.deadline) <= now) {
+            // An unanswered write may have been applied.
+            self.must_read |=
+                self.in_flight.last().is_some_and(|sent| sent.id == self.last_call && sent.call != Call::Read);
+            if task.deadline <= now || task.responses >= MAX_RESPONSES {
+                self.in_flight.retain(|_| task.request.what.op() == Op::Extend);
+                let error = task.error;
+                self.reply(now, task, Outcome::Failed(error));
                 continue;
             }
             match self.next_step(now, &task) {
-                Step::Done(outcome) => self.reply(now, task, outcome),
+                Step::Done(outcome) => self.finish(now, task, outcome),
                 Step::Call(call) => {
-                    self.calls += 1;
-                    self.actions.push_back(Action::Call(self.calls, call.clone()));
-                    (task.call, task.calls) = (Some(call), task.calls + 1);
+                    // A read that is older than a write would show an outdated state.
+                    self.in_flight.retain(|sent| call == Call::Read || sent.call != Call::Read);
+                    self.last_call += 1;
+                    self.in_flight.push(Sent { id: self.last_call, call: call.clone(), at: now });
+                    self.actions.push_back(Action::Call(self.last_call, call));
+                    task.step_at = self.step_after(now, self.timing.node_timeout());
                     self.tasks.push_front(task);
                 }
             }
@@ -187,7 +239,7 @@ impl CasBackend {
     /// Returns the time at which to call [`Self::handle_timeout`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Moment> {
-        self.tasks.front().map(|task| task.deadline)
+        self.tasks.front().map(|task| task.step_at.min(task.deadline))
     }
 
     /// Returns the next action, if any.
@@ -196,15 +248,42 @@ impl CasBackend {
         self.actions.pop_front()
     }
 
-    fn note(&mut self, now: Moment, stored: Option<Stored>) {
-        self.token = stored.iter().fold(self.token, |token, stored| token.max(stored.entry.token));
-        self.seen.update(now, stored);
+    /// Returns the time of the next call. A leader halves the time until its work has to stop, so that it can use the
+    /// last moment of an outage that it is meant to survive.
+    fn step_after(&self, now: Moment, pause: Duration) -> Moment {
+        let left = self.last_grant.as_ref().map(|(_, until)| (*until - self.timing.grace()).since(now));
+        now + left.filter(|left| !left.is_zero()).map_or(pause, |left| pause.min((left / 2).max(MIN_PAUSE)))
     }
 
+    fn note_response(&mut self, now: Moment, response: Response) {
+        self.in_flight.retain(|sent| sent.call != Call::Read);
+        match response {
+            Response::Found(stored) => {
+                self.attempted.retain(|version| *version == stored.version);
+                self.note_read(now, Some(stored));
+            }
+            Response::Missing => self.note_read(now, None),
+            Response::Conflict => self.must_read = true,
+        }
+    }
+
+    fn note_read(&mut self, now: Moment, stored: Option<Stored>) {
+        self.note(now, stored);
+        (self.read, self.must_read) = (self.seen.clone(), false);
+    }
+
+    fn note(&mut self, now: Moment, stored: Option<Stored>) {
+        self.token = stored.iter().fold(self.token, |token, stored| token.max(stored.entry.token));
+        self.seen = self.seen.next(&self.read, now, stored);
+    }
+
+    /// Follows the store's clock in small steps. The servers of one store can disagree, and a clock step would cost the
+    /// node its vote.
     fn note_time(&mut self, now: Moment, time_us: u64) {
-        let shown = signed(time_us) - signed(now.as_micros());
+        let (shown, max_slew) =
+            (signed(time_us) - signed(now.as_micros()), signed(micros(self.timing.max_clock_slew())));
         let known = self.offset_us.unwrap_or(shown);
-        self.offset_us = Some(shown.clamp(known - self.max_slew_us, known + self.max_slew_us));
+        self.offset_us = Some(shown.clamp(known - max_slew, known + max_slew));
     }
 
     /// Returns the store's time, extrapolated with the local clock.
@@ -212,9 +291,27 @@ impl CasBackend {
         now.as_micros().saturating_add_signed(self.offset_us.unwrap_or(0))
     }
 
+    /// Ends the first request, and with it the calls in flight.
+    fn finish(&mut self, now: Moment, task: Task, outcome: Outcome) {
+        self.in_flight.clear();
+        self.reply(now, task, outcome);
+    }
+
     fn reply(&mut self, now: Moment, task: Task, outcome: Outcome) {
         let NodeRequest { attempt, round, what } = task.request;
-        let reply = Reply { attempt, round, node: 0, op: what.op(), sent: task.started_at, received: now, outcome };
+        let reply = Reply { attempt, round, node: 0, op: what.op(), sent: task.sent, received: now, outcome };
         self.actions.push_back(Action::Reply(reply));
+    }
+}
+
+impl Task {
+    /// Returns true if the request continues after this error. The core repeats a lock check with its own back-off.
+    fn retries(&self, kind: Kind) -> bool {
+        if has(Bug::RecordWithoutRetry) {
+            return false;
+        }
+        let is_transient = matches!(kind, Kind::Timeout | Kind::Exact(Cause::ApiAway | Cause::ApiBusy));
+        let op = self.request.what.op();
+        op == Op::Extend || is_transient && matches!(op, Op::Acquire | Op::Release)
     }
 }

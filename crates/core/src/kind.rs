@@ -393,6 +393,11 @@ causes! {
         "the API server has too many requests"
         "give Leases a higher priority there"
         "give the service account's requests for Leases a higher priority, with a FlowSchema";
+    /// `unsupported`: the API server stored another Lease than the one that was sent.
+    Altered Unsupported
+        "an admission webhook or policy alters the Lease's holder, times or annotations"
+        "exempt the Lease from it"
+        "exempt the Lease from mutating admission, which must keep its spec and the annotation redleader.dev/token";
     /// `unsupported`: the Lease has another purpose.
     NoLock Unsupported
         "the Lease mirrors another lock, or the control plane chooses its holder"

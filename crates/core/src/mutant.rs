@@ -62,6 +62,8 @@ bugs! {
     RecordBlankIsFree
     RecordWithoutSlack
     RecordInSameSecond
+    RecordComparesVersions
+    RecordWithoutRetry
     RecordChangeIsIgnored
     RecordKeepsLateAcquire
     ToldRunIsBelieved

@@ -34,6 +34,7 @@ pub struct TimingConfig {
     /// `--max-failed-extends`: the number of consecutive failed extends after which the leader steps down early; 0
     /// disables this.
     pub max_failed_extends: u32,
+    is_for_lease: bool,
 }
 
 impl TimingConfig {
@@ -51,7 +52,15 @@ impl TimingConfig {
             stop_timeout: Duration::from_secs(10),
             handover_delay: Duration::ZERO,
             max_failed_extends: 0,
+            is_for_lease: false,
         }
+    }
+
+    /// Selects the rules for a Kubernetes Lease. The extend interval and the node timeout default to TTL/5, and a round
+    /// may take two node timeouts.
+    #[must_use]
+    pub const fn for_lease(self) -> Self {
+        Self { is_for_lease: true, ..self }
     }
 }
 
@@ -62,6 +71,7 @@ pub struct Timing {
     margin_permille: u32,
     extend_every: Duration,
     node_timeout: Duration,
+    round_timeout: Duration,
     grace: Duration,
     quarantine: Duration,
     connect_timeout: Duration,
@@ -285,12 +295,16 @@ impl Timing {
     }
 
     fn filled_in(config: &TimingConfig) -> Self {
-        let ttl = config.ttl;
+        let (ttl, is_for_lease) = (config.ttl, config.is_for_lease);
+        let extend_every = config.extend_every.unwrap_or(if is_for_lease { ttl / 5 } else { ttl / 4 });
+        let node_timeout =
+            config.node_timeout.unwrap_or(if is_for_lease { extend_every.min(ttl / 5) } else { ttl / 20 });
         Self {
             ttl,
             margin_permille: config.margin_permille,
-            extend_every: config.extend_every.unwrap_or(ttl / 4),
-            node_timeout: config.node_timeout.unwrap_or(ttl / 20),
+            extend_every,
+            node_timeout,
+            round_timeout: if is_for_lease { node_timeout * 2 } else { node_timeout },
             grace: config.grace.unwrap_or(ttl / 8),
             quarantine: config.quarantine.unwrap_or_else(|| least_quarantine(ttl, config.margin_permille)),
             connect_timeout: config.connect_timeout.unwrap_or_else(|| MIN_CONNECT_DEFAULT.max(ttl / 4)),
@@ -348,6 +362,13 @@ impl Timing {
     #[must_use]
     pub const fn node_timeout(&self) -> Duration {
         self.node_timeout
+    }
+
+    /// Returns the timeout of a round. On Redis nodes this is the node timeout. A round on a Lease can need several
+    /// requests, and gets twice as long.
+    #[must_use]
+    pub const fn round_timeout(&self) -> Duration {
+        self.round_timeout
     }
 
     /// Returns the time between asking the work to stop and the deadline.

@@ -102,6 +102,8 @@ mutants! {
         RecordBlankIsFree: "a Lease that is recreated from a manifest is free at once",
         RecordWithoutSlack: "client-go is assumed to stop within the Lease's duration",
         RecordInSameSecond: "two renewals show the same second",
+        RecordComparesVersions: "a change of the Lease's metadata counts as a renewal",
+        RecordWithoutRetry: "a failed call to the API server waits for the next round",
         RecordChangeIsIgnored: "a leader continues after its watch shows that the Lease was cleared",
         RecordKeepsLateAcquire: "a release does not change the version that an acquire in flight expects",
         RecordDeadlineFromReply: "the deadline on a Lease is counted from the reply",

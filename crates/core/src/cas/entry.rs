@@ -26,6 +26,8 @@ pub struct Entry {
 /// One version of the record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stored {
+    /// The identity of the object, which changes when the record is deleted and restored.
+    pub object: Arc<str>,
     /// The version.
     pub version: Version,
     /// The content.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::entry::{Call, Entry, Stored};
 use super::seen::{Seen, Step};
 use super::{CasBackend, Task};
+use crate::kind::Cause;
 use crate::moment::Moment;
 use crate::mutant::{Bug, has};
 use crate::name::Owner;
@@ -52,6 +53,10 @@ impl CasBackend {
     pub(super) fn next_step(&mut self, now: Moment, task: &Task) -> Step {
         let what = &task.request.what;
         let (stored, since, has_changed) = match &self.seen {
+            _ if now < self.altered_until && matches!(what, Operation::Check { .. } | Operation::Acquire(_)) => {
+                return Step::Done(Outcome::Failed(Kind::Exact(Cause::Altered)));
+            }
+            _ if self.must_read => return Step::Call(Call::Read),
             Seen::Unknown => return Step::Call(Call::Read),
             Seen::Missing => return self.without_record(now, task, Call::Create),
             Seen::Found { stored, .. } if stored.entry.is_blank() => {
@@ -70,7 +75,7 @@ impl CasBackend {
                 };
                 self.replace(now, stored.clone(), Entry { holder, duration, ..stored.entry })
             }
-            _ if !task.is_fresh => Step::Call(Call::Read),
+            _ if task.responses == 0 => Step::Call(Call::Read),
             Operation::Check { .. } => self.check_answer(now, &stored.entry, left),
             Operation::Observe { .. } => {
                 // A person reads the lock only once and must not be shown a dead leader, so also use the store's clock.
@@ -97,7 +102,7 @@ impl CasBackend {
             renewed_us: self.time_us(now),
         };
         match &task.request.what {
-            _ if !task.is_fresh => Step::Call(Call::Read),
+            _ if task.responses == 0 => Step::Call(Call::Read),
             Operation::Observe { quarantine } => self.check_answer(now, &marker(*quarantine), *quarantine),
             Operation::Check { quarantine } => Step::Call(write(marker(*quarantine))),
             Operation::Acquire(claim) | Operation::Extend(claim) => Step::Call(write(marker(claim.quarantine))),
@@ -164,10 +169,10 @@ impl CasBackend {
     }
 
     /// Records a successful write, and returns the outcome of its request.
-    pub(super) fn note_written(&mut self, now: Moment, task: &Task, stored: Stored) -> Outcome {
+    pub(super) fn note_written(&mut self, now: Moment, task: &Task, sent: &Entry, stored: Stored) -> Outcome {
         let was_marker = matches!(&self.seen, Seen::Found { stored, .. } if stored.entry.is_marker());
         let entry = stored.entry.clone();
-        self.note(now, Some(stored));
+        self.note_read(now, Some(stored));
         let (verdict, claim) = match &task.request.what {
             Operation::Acquire(claim) => (Verdict::Granted, claim),
             Operation::Extend(claim) => (if was_marker { Verdict::Refilled } else { Verdict::Extended }, claim),
@@ -176,11 +181,15 @@ impl CasBackend {
                 unreachable!("only these operations replace a record")
             }
         };
-        // The write was modified on its way to the store, for example by an admission webhook.
-        if entry.holder.as_ref() != Some(&claim.owner) || entry.duration < claim.ttl {
-            return Outcome::Failed(Kind::Unknown);
+        // The write was modified on its way to the store, for example by an admission webhook. A leader needs only the
+        // fields that exclude other replicas.
+        let excludes =
+            entry.holder == sent.holder && entry.duration >= claim.ttl && entry.renewed_us == sent.renewed_us;
+        if !excludes || verdict == Verdict::Granted && entry.token != claim.token {
+            self.altered_until = now + self.timing.ttl();
+            return Outcome::Failed(Kind::Exact(Cause::Altered));
         }
-        self.last_grant = Some((claim.owner.clone(), task.started_at + self.validity));
+        self.last_grant = Some((claim.owner.clone(), task.sent + self.timing.validity()));
         self.answer(now, verdict, &entry, claim.ttl)
     }
 

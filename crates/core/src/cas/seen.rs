@@ -1,17 +1,18 @@
-//! The last observed state of the record, and the time of that observation.
+//! The observed states of the record, and the time for which each has been unchanged.
 
 use super::entry::{Call, Stored};
 use crate::moment::Moment;
+use crate::mutant::{Bug, has};
 use crate::reply::Outcome;
 
-/// The last observed state of the record.
+/// An observed state of the record.
 #[derive(Clone, Debug)]
 pub(super) enum Seen {
     Unknown,
     Missing,
     Found {
         stored: Stored,
-        /// The time at which this version was first observed. It was written before then.
+        /// The time at which this content was first observed. It was written before then.
         since: Moment,
         /// True if a different state was observed before this one.
         has_changed: bool,
@@ -19,12 +20,22 @@ pub(super) enum Seen {
 }
 
 impl Seen {
-    pub(super) fn update(&mut self, now: Moment, stored: Option<Stored>) {
-        *self = match (&*self, stored) {
-            (Self::Found { stored: known, .. }, Some(stored)) if known.version == stored.version => return,
-            (_, Some(stored)) => Self::Found { stored, since: now, has_changed: !matches!(self, Self::Unknown) },
-            (_, None) => Self::Missing,
-        };
+    /// Returns the state after an observation. A new version with the content of this state or of `other` is not a
+    /// renewal: every renewal changes the content, while other controllers change only the metadata.
+    pub(super) fn next(&self, other: &Self, now: Moment, stored: Option<Stored>) -> Self {
+        let Some(stored) = stored else { return Self::Missing };
+        let first = [self, other].into_iter().filter_map(|seen| seen.age_of(&stored)).min();
+        let (since, has_changed) = first.unwrap_or((now, !matches!(self, Self::Unknown)));
+        Self::Found { stored, since, has_changed }
+    }
+
+    fn age_of(&self, new: &Stored) -> Option<(Moment, bool)> {
+        let Self::Found { stored, since, has_changed } = self else { return None };
+        let mut is_same = stored.object == new.object && stored.entry == new.entry;
+        if has(Bug::RecordComparesVersions) {
+            is_same = stored.version == new.version;
+        }
+        is_same.then_some((*since, *has_changed))
     }
 }
 

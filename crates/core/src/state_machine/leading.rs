@@ -250,7 +250,7 @@ impl Core {
             return;
         }
         if let Some(round) = &leading.round {
-            if now < round.started + timing.node_timeout() {
+            if now < round.started + timing.round_timeout() {
                 return;
             }
             let (is_reported, took) = (round.is_reported, now.since(round.started));

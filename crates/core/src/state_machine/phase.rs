@@ -88,7 +88,7 @@ impl RoundTimer {
 
     /// Returns the end of the node timeout, after which no reply is awaited.
     pub(super) fn ends_at(&self, timing: &Timing) -> Moment {
-        self.started + timing.node_timeout()
+        self.started + timing.round_timeout()
     }
 }
 
@@ -132,7 +132,7 @@ impl Attempt {
 
     /// Returns the end of the round's node timeout. A split vote is not retried after it.
     pub(super) fn ends_at(&self, timing: &Timing) -> Moment {
-        self.asked_all + timing.node_timeout()
+        self.asked_all + timing.round_timeout()
     }
 
     /// Returns the time at which the round is lost even if some nodes have not answered (rule 19). The attempt waits
@@ -238,7 +238,7 @@ impl Leading {
     }
 
     pub(super) fn next_step(&self, timing: &Timing) -> Moment {
-        let round = self.round.as_ref().map_or(self.next_extend, |round| round.started + timing.node_timeout());
+        let round = self.round.as_ref().map_or(self.next_extend, |round| round.started + timing.round_timeout());
         match &self.stopping {
             None => self.yields_at.into_iter().fold(round.min(self.work_until(timing)).min(self.deadline), Moment::min),
             Some(stopping) => {

@@ -18,6 +18,12 @@ impl Timing {
         self.clock_margin() / 4
     }
 
+    /// Returns the longest pause before a failed call to a CAS store is repeated. With the default TTL it equals the
+    /// API server's usual `Retry-After` of 1 s.
+    pub(crate) fn max_retry_pause(&self) -> Duration {
+        self.ttl / 15
+    }
+
     /// Returns the largest tolerated offset of a node's clock from the median. Any two voting nodes then agree within
     /// one quarantine, which keeps tokens growing after a data loss (rule 18).
     pub(crate) fn max_clock_offset(&self) -> Duration {

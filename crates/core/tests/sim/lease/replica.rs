@@ -16,7 +16,7 @@ use test_model::rng::Rng64;
 pub struct Replica {
     pub core: Core,
     pub backend: CasBackend,
-    node_timeout: Duration,
+    round_timeout: Duration,
     /// The owner values of unanswered releases, oldest first.
     releasing: Vec<Owner>,
 }
@@ -42,7 +42,7 @@ impl Replica {
             CoreConfig { identity: identity(slot), lock_config, guarded: false, app_grace: None, rank: 0, seed };
         let mut core = Core::new(config, now);
         core.recover_lock(Some([u8::try_from(slot).unwrap(); 8]), Some(dead_holder));
-        Self { core, backend: CasBackend::new(timing), node_timeout: timing.node_timeout(), releasing: vec![] }
+        Self { core, backend: CasBackend::new(timing), round_timeout: timing.round_timeout(), releasing: vec![] }
     }
 
     pub fn poll_timeout(&self) -> Option<Moment> {
@@ -82,7 +82,7 @@ impl Replica {
                 if let Operation::Release { owner, .. } = &request.what {
                     self.releasing.push(owner.clone());
                 }
-                self.backend.ask(now, request, now + self.node_timeout);
+                self.backend.ask(now, request, now + self.round_timeout);
             }
             Action::Report(Event::Elected { token, .. }) => turn.elected = Some(token),
             Action::Report(_) => {}

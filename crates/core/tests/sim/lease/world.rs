@@ -98,8 +98,7 @@ impl World {
     pub fn new(seed: u64) -> Self {
         let mut rng = Rng64::new(seed);
         let kind = rng.pick(&[Kind::Alone, Kind::Alone, Kind::Mixed, Kind::Mixed, Kind::Cleared]);
-        let mut config = TimingConfig::with_ttl(Duration::from_secs(rng.pick(&[5, 15, 15])));
-        (config.extend_every, config.node_timeout) = (Some(config.ttl / 5), Some(config.ttl / 5));
+        let config = TimingConfig::with_ttl(Duration::from_secs(rng.pick(&[5, 15, 15]))).for_lease();
         let (ours, theirs) = (rng.between(2, 4), if kind == Kind::Alone { 0 } else { rng.between(1, 2) });
         let slot = |_| Slot {
             process: Process::Dead,
@@ -336,7 +335,7 @@ impl World {
 }
 
 fn stored(Object { uid, version, content }: Object<Entry>) -> Stored {
-    Stored { version: format!("{uid}/{version}").into(), entry: content }
+    Stored { object: uid.to_string().into(), version: format!("{uid}/{version}").into(), entry: content }
 }
 
 fn ensure(holds: bool, message: impl FnOnce() -> String) -> Verdict {
