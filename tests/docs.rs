@@ -409,6 +409,7 @@ fn types() -> BTreeMap<String, String> {
     let (replica, leadership, now) = leader();
     let metrics = Metrics::new(&replica, &["a:6379".to_owned()]).unwrap();
     metrics.publisher(Target::Label).pending(false);
+    metrics.proxy().unwrap();
     let text = metrics.render(&leadership, now, now);
     let types = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
     types.map(|(name, kind)| (name.to_owned(), kind.to_owned())).collect()

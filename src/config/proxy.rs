@@ -23,7 +23,9 @@ pub(super) fn settings(args: &ProxyArgs, errors: &mut ConfigErrors) -> Option<Se
     let max_connections = errors.check("--proxy-max-connections", max);
     let peer = match &args.peer_address {
         None if args.proxy.is_empty() => return None,
-        None => Err(ValueError::Required { variable: "REDLEADER_PEER_ADDRESS" }),
+        None => Err(ValueError::Invalid(
+            "is required with --proxy: set it to the IP at which other replicas reach this one",
+        )),
         Some(_) if args.proxy.is_empty() => {
             Err(ValueError::Invalid("has no effect without --proxy: set both or neither"))
         }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::net::TcpStream;
+use tokio::net::TcpSocket;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tracing::warn;
@@ -20,6 +20,9 @@ use crate::metrics::proxy::ProxyMetrics;
 use redleader_core::leadership::Belief;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
+
+/// The receive buffer of a connection to the app. The app is local, so a small one is fast enough.
+const RECEIVE_BYTES: u32 = 32 * 1024;
 
 /// The gate in front of the local app.
 #[derive(Debug)]
@@ -65,8 +68,9 @@ impl Gate {
             return Some(upstream);
         }
         let slot = slots.clone().try_acquire_owned().ok()?;
-        let stream = timeout(CALL_LIMIT, TcpStream::connect(port.app)).await.ok()?.ok()?;
-        socket::configure(&stream).ok()?;
+        let socket = if port.app.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }.ok()?;
+        socket.set_recv_buffer_size(RECEIVE_BYTES).and_then(|()| socket::configure(&socket)).ok()?;
+        let stream = timeout(CALL_LIMIT, socket.connect(port.app)).await.ok()?.ok()?;
         self.admitting().filter(|(current, _)| *current == token)?;
         let socket = Socket::new(stream, slot, Some((self.watch.clone(), token)));
         let upstream = Upstream::new(socket, Destination::App(port.app), token, group);

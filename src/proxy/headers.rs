@@ -31,7 +31,7 @@ pub(super) fn prepare_request<B>(request: &mut Request<B>, client: Option<&Heade
     let wants_trailers = has_item(headers, TE, "trailers");
     remove_hop_by_hop(headers, may_upgrade);
     // hyper forwards only declared trailers, and some servers merge them into the headers.
-    if has_item(headers, TRAILER, "redleader-token") || has_item(headers, TRAILER, "redleader_token") {
+    if [TOKEN.as_str(), FORWARDED_FOR.as_str()].iter().chain(&ALIASES).any(|name| has_item(headers, TRAILER, name)) {
         headers.remove(TRAILER);
     }
     if wants_trailers {

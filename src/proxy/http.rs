@@ -69,6 +69,9 @@ impl Client {
                 }
             }
         };
+        if ended.as_ref().is_err_and(hyper::Error::is_parse) {
+            self.router.context.metrics.count().outcome = Outcome::Rejected;
+        }
         if let Some((client, server, upstream)) = take(&upgrade) {
             if let (Ok(client), Ok(server)) = (client.await, server.await) {
                 Box::pin(upstream.relay(TokioIo::new(client), TokioIo::new(server))).await;

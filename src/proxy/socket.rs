@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::{Shutdown, shutdown, sockopt};
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -19,6 +19,10 @@ use redleader_core::reply::Token;
 
 /// The idle time before the first TCP keepalive probe, which detects a peer whose host is gone.
 const KEEPALIVE: Duration = Duration::from_secs(60);
+
+/// The limit of one read, and of the kernel's queue of unsent bytes. Both bound the memory that a slow reader ties up.
+/// It is below 16 KiB, because hyper doubles its buffer after a read has filled it.
+const CHUNK_BYTES: u32 = 16 * 1024 - 1;
 
 /// A shared handle to a socket.
 #[derive(Clone, Debug)]
@@ -46,6 +50,8 @@ pub(super) struct Times {
 /// Sets the options of a socket. Accepted sockets inherit those of their listener.
 pub(super) fn configure(socket: impl AsFd) -> io::Result<()> {
     sockopt::set_tcp_nodelay(&socket, true)?;
+    // This only saves memory, and gVisor may lack it.
+    let _ = socket2::SockRef::from(&socket).set_tcp_notsent_lowat(CHUNK_BYTES);
     sockopt::set_socket_keepalive(&socket, true)?;
     Ok(sockopt::set_tcp_keepidle(&socket, KEEPALIVE)?)
 }
@@ -112,7 +118,7 @@ impl State {
 impl AsyncRead for Socket {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let mut state = self.state();
-        ready!(state.stream()?.poll_read(cx, buf))?;
+        ready!(Pin::new(&mut state.stream()?.take(CHUNK_BYTES.into())).poll_read(cx, buf))?;
         let now = clock::now();
         state.times.read = now;
         state.times.reading_since.get_or_insert(now);
