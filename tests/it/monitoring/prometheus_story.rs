@@ -203,7 +203,10 @@ fn check_events(overview: &Json, fleet: &Json, [before, during, after]: &[Snapsh
 
     let down = points(panel(overview, "Redis node state")).filter(|(_, _, state)| *state == 0.0);
     assert_eq!(down.map(|(labels, ..)| labels.to_string()).collect::<BTreeSet<_>>().len(), 2, "down hides quarantine");
-    for title in ["Redis nodes that may evict", "Publish errors", "Not yet published"] {
+    assert_eq!(total(overview, "Proxy requests by outcome"), 2.0);
+    for title in
+        ["Redis nodes that may evict", "Publish errors", "Not yet published", "Proxy hold time", "Proxy connections"]
+    {
         assert!(total(overview, title) > 0.0, "{title}");
     }
 }
@@ -215,6 +218,10 @@ fn add_synthetic_faults(during: &mut Snapshot) {
         if ["node_up", "node_quarantined", "eviction"].iter().any(|name| series.contains(name)) {
             *value = 1.0;
         }
+    }
+    metrics.insert(format!(r#"redleader_proxy_requests_total{{lock="{ONE_LEADER}",outcome="failed"}}"#), 2.0);
+    for series in ["connections", "hold_duration_seconds_sum", "hold_duration_seconds_count"] {
+        metrics.insert(format!(r#"redleader_proxy_{series}{{lock="{ONE_LEADER}"}}"#), 2.0);
     }
     metrics.insert(r#"redleader_publish_pending{target="label"}"#.to_owned(), 1.0);
     metrics.insert(r#"redleader_publish_errors_total{target="label",code="timeout"}"#.to_owned(), 3.0);
