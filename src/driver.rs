@@ -93,6 +93,7 @@ impl Driver {
         }
         if let Outcome::Failed(kind) = reply.outcome {
             self.observer.node_failed(reply.node, kind);
+            detail.iter().for_each(|failure| self.publisher.note_error(&failure.text, reply.received));
             self.log.note_error_detail(reply.node, detail);
         }
         if reply.op != Op::Extend

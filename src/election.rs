@@ -23,6 +23,7 @@
 //! * **A process may run thousands of elections.** Elections on the same nodes share one thread and two connections per
 //!   node, one of them for Pub/Sub.
 
+mod backend;
 mod counts;
 mod elector;
 mod error;

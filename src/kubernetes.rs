@@ -1,23 +1,10 @@
 //! Publishes leadership to Kubernetes as a pod label, a pod condition, a mirror Lease and Events, and clears the stale
 //! state of a previous leader.
 //!
-//! The module also contains the Lease backend, [`LeaseLock`], which stores the lock itself in a Lease and has its own
-//! client on the election thread.
-//!
 //! Publishing never affects the election. The publishers read a watch channel and run on the HTTP thread, so a slow,
 //! unavailable or hostile API server cannot cost a replica its leadership. Each publisher sends only the latest state,
 //! applies a timeout to each request, and retries indefinitely. A confirmed state is not sent again, so in steady state
 //! the only load on the API server is one watch on the replica's own pod.
-//!
-//! # Use of `kube`
-//!
-//! [`Api`] uses `kube` for in-cluster configuration, the cluster CA, proxy support and building requests
-//! ([`kube::core::Request`]). It avoids the typed `kube::Api` for four reasons:
-//!
-//! - `kube::Api` cannot set a server-side timeout, so a late request could overwrite a newer state.
-//! - It drops the `Retry-After` header.
-//! - It reads responses and watch lines without a size limit.
-//! - It ends each watch after 290 seconds, whereas ours last ten minutes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,6 +13,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::warn;
 
+use crate::api_server::{Api, ConnectError};
 use crate::clock::BootTimer;
 use crate::driver::watch::Watch;
 use crate::metrics::Metrics;
@@ -34,14 +22,9 @@ use redleader_core::name::Replica;
 
 mod settings;
 mod routing;
-mod failure;
-mod api;
-mod token;
-mod watching;
 mod containers;
 mod pod;
 mod own_pod;
-mod notation;
 mod snapshot;
 mod publisher;
 mod label;
@@ -49,21 +32,16 @@ mod condition;
 mod deletion_cost;
 mod predecessor;
 mod lease_mirror;
-mod lease_backend;
 mod split_brain;
 mod event;
 mod workload;
 mod first_label;
 pub mod rbac;
 
-pub use api::{Api, ConnectError};
 pub use containers::AppContainer;
-pub use failure::Failure;
 pub use first_label::{FirstLabel, Selector};
-pub use lease_backend::LeaseLock;
 pub use own_pod::OwnPod;
 pub use routing::Routing;
-pub(crate) use settings::is_object_name;
 pub use settings::{PodName, Settings};
 pub use workload::{Workload, WorkloadKind};
 
@@ -103,7 +81,7 @@ impl Publishing {
         metrics: &Metrics,
         has_proxy: bool,
     ) -> Result<Self, ConnectError> {
-        let api = Arc::new(Api::connect(settings.proxy.as_ref())?);
+        let api = Arc::new(Api::connect(&settings.cluster)?);
         let (sender, snapshots) = watch::channel(Snapshot::default());
         let (pods, own_pod) = watch::channel(None::<Pod>);
         let routing = settings.label.then(Routing::unknown);

@@ -1,5 +1,5 @@
-//! Leader election on a quorum of independent Redis or Valkey nodes. Several replicas of a program run, and only the
-//! leader does the singleton work.
+//! Leader election on a quorum of independent Redis or Valkey nodes, or on a Kubernetes Lease. Several replicas of a
+//! program run, and only the leader does the singleton work.
 //!
 //! ```toml
 //! [dependencies]
@@ -20,6 +20,7 @@
 //!
 //! * `program` (default) builds the `redleader` binary, which is a sidecar and process wrapper for Kubernetes and other
 //!   environments. Library users should turn it off.
+//! * `lease` adds [`Elector::on_lease`], and with it the `kube` crate.
 //! * `metrics` adds [`Elector::metrics`].
 //!
 //! # Guarantee and limits
@@ -52,6 +53,7 @@ pub mod redsync;
 
 mod alarm;
 mod compat;
+mod error_format;
 
 // For the program, its tests and the fuzz targets. They may change in any release.
 #[doc(hidden)]
@@ -63,6 +65,12 @@ pub mod input;
 pub mod metrics;
 #[doc(hidden)]
 pub mod backend;
+#[cfg(feature = "lease")]
+#[doc(hidden)]
+pub mod api_server;
+#[cfg(any(feature = "lease", feature = "metrics"))]
+#[doc(hidden)]
+pub mod api_code;
 #[cfg(feature = "program")]
 #[doc(hidden)]
 pub mod app_health;
@@ -93,8 +101,9 @@ pub mod proxy;
 #[cfg(feature = "program")]
 #[doc(hidden)]
 pub mod supervisor;
-#[cfg(feature = "program")]
-mod backoff;
+#[cfg(feature = "lease")]
+#[doc(hidden)]
+pub mod backoff;
 mod random;
 #[doc(hidden)]
 pub mod wall_clock;

@@ -104,6 +104,7 @@ impl Redsync {
     ///
     /// # Errors
     /// Same as [`Nodes::of`] and [`Redsync::on`].
+    #[doc(hidden)]
     pub fn with_nodes(nodes: Vec<NodeSettings>) -> Result<Self, SetupError> {
         Self::on(&Nodes::of(nodes.into_iter().map(Node::from))?)
     }

@@ -4,7 +4,7 @@
 
 use std::ffi::OsString;
 
-use crate::kubernetes::is_object_name;
+use crate::api_server::notation::is_object_name;
 
 const COMMANDS: [&str; 3] = ["status", "wait", "doctor"];
 /// Words that are more likely a flag or a flag's value than a lock name.

@@ -21,7 +21,7 @@ pub struct TargetArgs {
     /// The name must be 1 to 512 bytes long and must not contain control characters.
     #[arg(long, value_name = "NAME", env = "REDLEADER_LOCK", hide_env_values = true)]
     pub lock: Option<String>,
-    /// Use this Kubernetes Lease as the lock, instead of `--lock` and `--redis`. Only works in a pod.
+    /// Use this Kubernetes Lease as the lock, instead of `--lock` and `--redis`.
     ///
     /// With a Lease, `--ttl` defaults to 15s, and `--renew-every` and `--node-timeout` default to ttl/5. See
     /// docs/guides/lease-backend.md.
@@ -258,9 +258,15 @@ pub struct KubernetesArgs {
 #[derive(Args)]
 #[command(next_help_heading = "Kubernetes")]
 pub struct ApiArgs {
+    /// Kubeconfig file for the Kubernetes API (default: the pod's service account, else KUBECONFIG or ~/.kube/config).
+    #[arg(long, value_name = "PATH", env = "REDLEADER_KUBECONFIG", hide_env_values = true)]
+    pub kubeconfig: Option<String>,
+    /// Context of the kubeconfig (default: its current context).
+    #[arg(long, value_name = "NAME", env = "REDLEADER_CONTEXT", hide_env_values = true)]
+    pub context: Option<String>,
     /// HTTP proxy for the Kubernetes API, without credentials (default: off).
     ///
-    /// HTTPS_PROXY and similar environment variables are ignored.
+    /// HTTPS_PROXY and NO_PROXY apply only with a kubeconfig.
     #[arg(long, value_name = "URL", env = "REDLEADER_KUBE_PROXY", hide_env_values = true)]
     pub kube_proxy: Option<String>,
 }

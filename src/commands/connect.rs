@@ -3,12 +3,12 @@
 use std::io;
 use std::sync::Arc;
 
+use crate::api_server::ConnectError;
 use crate::config::Target;
 use crate::driver::launch::{Election, ElectionConfig};
 use crate::driver::observer::Observer;
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
-use crate::kubernetes::ConnectError;
 use crate::output::exit::ExitCode;
 use redleader_core::name::Replica;
 

@@ -20,13 +20,14 @@ use std::io::{self, IsTerminal as _};
 
 use futures_util::future::join_all;
 
+use crate::api_server::Api;
 use crate::commands::CommandOutput;
 use crate::commands::doctor::change::Change;
 use crate::commands::doctor::examine::ExaminedNode;
 use crate::commands::doctor::finding::{Finding, Problem, Severity, merge};
 use crate::commands::doctor::report::Report;
 use crate::config::{DoctorConfig, Output};
-use crate::kubernetes::{Api, Settings};
+use crate::kubernetes::Settings;
 use crate::output::exit::ExitCode;
 use crate::output::log;
 
@@ -75,7 +76,7 @@ pub async fn doctor(config: DoctorConfig) -> CommandOutput {
 
 /// Checks that leadership can be published in Kubernetes.
 async fn publishing(settings: &Settings) -> Option<Finding> {
-    let api = match Api::connect(settings.proxy.as_ref()) {
+    let api = match Api::connect(&settings.cluster) {
         Ok(api) => api,
         Err(error) => return Some(Finding::of_all(Problem::Kubernetes, format!("--kube-*: {error}"))),
     };

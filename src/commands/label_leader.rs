@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use crate::api_server::Api;
 use crate::backoff::sleep;
 use crate::clock;
 use crate::commands::{CommandOutput, rbac};
 use crate::config::LabelLeaderConfig;
-use crate::kubernetes::{Api, FirstLabel};
+use crate::kubernetes::FirstLabel;
 use crate::output::exit::ExitCode;
 
 /// The retry interval.
@@ -17,8 +18,8 @@ const PERIOD: Duration = Duration::from_millis(500);
 
 /// Labels the only Ready pod. Retries until the timeout while the leader is unclear or the API request fails.
 pub async fn label_leader(config: LabelLeaderConfig) -> CommandOutput {
-    let LabelLeaderConfig { selector, timeout, proxy, output } = config;
-    let api = match Api::connect(proxy.as_ref()) {
+    let LabelLeaderConfig { selector, timeout, cluster, output } = config;
+    let api = match Api::connect(&cluster) {
         Ok(api) => api,
         Err(error) => return CommandOutput::error(ExitCode::Refused, error.to_string()),
     };

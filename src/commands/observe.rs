@@ -55,13 +55,14 @@ pub struct Holder {
     pub token: Option<Token>,
     /// The time until the owner loses its quorum unless it extends.
     pub left: Duration,
+    name: String,
 }
 
 impl Holder {
     /// Returns the holder's display name.
     #[must_use]
     pub fn name(&self) -> &str {
-        self.owner.identity().unwrap_or("a holder that is not redleader")
+        &self.name
     }
 
     /// Returns the display name, with the fencing token if it is known.
@@ -144,10 +145,10 @@ impl Observation {
         Quorum { required: self.quorum(), reachable: self.reachable() }
     }
 
-    /// Returns the owner that has a quorum of valid votes.
+    /// Returns the owner that has a quorum of valid votes. A Lease also names a holder whose time is up.
     #[must_use]
     pub fn holder(&self) -> Option<Holder> {
-        self.holder_among(|node| node.vote == Vote::Held)
+        self.holder_among(|node| node.vote == Vote::Held).filter(|holder| !holder.left.is_zero())
     }
 
     fn holder_among(&self, counts: fn(&&NodeState) -> bool) -> Option<Holder> {
@@ -156,7 +157,13 @@ impl Observation {
             let mut validities: Vec<Duration> = votes.clone().filter_map(|node| node.left).collect();
             validities.sort_unstable();
             let left = validities[validities.len().checked_sub(self.quorum())?];
-            Some(Holder { owner: owner.clone(), token: votes.filter_map(|node| node.token).max(), left })
+            let name = match owner.identity() {
+                Some(identity) => identity.to_owned(),
+                None if self.lease().is_some() => format!("{owner} (not redleader)"),
+                // The value of a Redsync key is a secret: it is all that is needed to release the lock.
+                None => "a holder that is not redleader".to_owned(),
+            };
+            Some(Holder { owner: owner.clone(), token: votes.filter_map(|node| node.token).max(), left, name })
         })
     }
 
@@ -212,6 +219,13 @@ impl Observation {
         let nodes: Vec<_> = self.nodes.iter().map(|node| (node.node.as_str(), node.obstacle())).collect();
         // Include quarantined nodes: their keys block a new leader, although they do not count as votes.
         let holder = self.holder_among(|node| node.error.is_none());
+        if let Some(Holder { name, .. }) =
+            holder.as_ref().filter(|holder| self.lease().is_some() && holder.left.is_zero())
+        {
+            return NoLeader::NoQuorum(format!(
+                "held by {name}, which shows no renewal: it is dead, or its clock differs"
+            ));
+        }
         NoLeader::new(&nodes, holder.as_ref().map(|holder| &holder.owner))
     }
 }

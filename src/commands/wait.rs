@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::api_server::{Api, ConnectError};
 use crate::clock::{self, Moment};
 use crate::commands::observe::Observation;
 use crate::commands::query::LockReader;
 use crate::commands::{CommandOutput, rbac};
 use crate::config::{Output, WaitConfig, WaitFor};
 use crate::http::report::{HolderKind, Quorum, describe};
-use crate::kubernetes::{Api, ConnectError, Workload};
+use crate::kubernetes::Workload;
 use crate::output::exit::ExitCode;
 use crate::output::lines::Lines;
 use crate::output::log;
@@ -48,7 +49,7 @@ struct Pods {
 
 impl Pods {
     fn connect(workload: Workload, config: &WaitConfig) -> Result<Self, ConnectError> {
-        Ok(Self { api: Api::connect(config.proxy.as_ref())?, workload, outside_holder: None })
+        Ok(Self { api: Api::connect(&config.cluster)?, workload, outside_holder: None })
     }
 
     /// Returns the reason why the holder, if any, is not the awaited leader. `asked` is the time at which the nodes

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use axum::http::Uri;
+use crate::api_server::Cluster;
 use clap_complete::Shell;
 
 use crate::backend::redis::node::NodeSettings;
@@ -69,13 +69,13 @@ impl FromArgs<DoctorArgs> for DoctorConfig {
     fn read(args: &DoctorArgs, errors: &mut ConfigErrors) -> Option<Self> {
         /// Drift that takes more than an hour to detect does not affect a lock.
         const MAX_MEASURE: Duration = Duration::from_hours(1);
-        let TargetParts { target, proxy, .. } = Target::read(&args.target, errors);
+        let TargetParts { target, cluster, .. } = Target::read(&args.target, errors);
         let next = nodes::next(&args.next, errors);
         if next.is_some() && lease::given(&args.target).is_some() {
             errors.add("--next", ValueError::Conflicts("--lease: stop all replicas before a lock moves"));
         }
         let pod = kubernetes::pod(&args.pod, errors);
-        let kubernetes = kubernetes::settings(&args.kubernetes, &args.target, &pod, proxy, errors);
+        let kubernetes = kubernetes::settings(&args.kubernetes, &args.target, &pod, cluster, errors);
         // Only the validation and its warning about an unknown zone matter here. The rank is used by `run`.
         let _ = priority::rank(&args.priority, errors);
         let measure = errors.duration_up_to("--for", Some(&args.measure), MAX_MEASURE);
@@ -94,8 +94,8 @@ pub struct WaitConfig {
     pub what: WaitFor,
     /// The workload that the leader must belong to.
     pub workload: Option<Workload>,
-    /// The HTTP proxy in front of the Kubernetes API.
-    pub proxy: Option<Uri>,
+    /// The way to reach the API server.
+    pub cluster: Cluster,
     /// The maximum time to wait.
     pub timeout: Duration,
     /// The output format.
@@ -104,7 +104,7 @@ pub struct WaitConfig {
 
 impl FromArgs<WaitArgs> for WaitConfig {
     fn read(args: &WaitArgs, errors: &mut ConfigErrors) -> Option<Self> {
-        let TargetParts { target, proxy, .. } = Target::read(&args.target, errors);
+        let TargetParts { target, cluster, .. } = Target::read(&args.target, errors);
         let conditions = [("leader", WaitFor::Leader), ("quorum", WaitFor::Quorum)];
         let what = errors.check("--for", value::choice(&args.what, &conditions));
         let timeout = errors.duration("--timeout", Some(&args.timeout));
@@ -113,7 +113,7 @@ impl FromArgs<WaitArgs> for WaitConfig {
             errors.add("--workload", ValueError::Conflicts("--for quorum"));
         }
         let output = output(&args.output, errors);
-        Some(Self { target: target?, what: what?, workload, proxy, timeout: timeout?, output: output? })
+        Some(Self { target: target?, what: what?, workload, cluster, timeout: timeout?, output: output? })
     }
 }
 
@@ -124,8 +124,8 @@ pub struct LabelLeaderConfig {
     pub selector: Selector,
     /// The maximum time to wait until exactly one pod is Ready.
     pub timeout: Duration,
-    /// The HTTP proxy in front of the Kubernetes API.
-    pub proxy: Option<Uri>,
+    /// The way to reach the API server.
+    pub cluster: Cluster,
     /// The output format.
     pub output: Output,
 }
@@ -135,8 +135,8 @@ impl FromArgs<LabelLeaderArgs> for LabelLeaderConfig {
         let output = output(&args.output, errors);
         let selector = errors.check("--selector", kubernetes::selector(&args.selector));
         let timeout = errors.duration("--timeout", Some(&args.timeout));
-        let proxy = kubernetes::proxy(&args.api, errors);
-        Some(Self { selector: selector?, timeout: timeout?, proxy, output: output? })
+        let cluster = kubernetes::cluster(&args.api, errors);
+        Some(Self { selector: selector?, timeout: timeout?, cluster, output: output? })
     }
 }
 

@@ -29,6 +29,9 @@ pub enum ValueError {
     /// An error with a message that is specific to one check.
     #[error("{0}")]
     Invalid(&'static str),
+    /// The Lease's name is invalid, or its namespace is unknown.
+    #[error("{0}")]
+    Lease(String),
     /// An empty value.
     #[error("is empty")]
     Empty,

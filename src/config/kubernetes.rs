@@ -4,12 +4,14 @@ use std::net::Ipv6Addr;
 
 use axum::http::Uri;
 
+use crate::api_server::Cluster;
+use crate::api_server::notation::is_object_name;
 use crate::backend::redis::url::is_host_name;
 use crate::cli::{ApiArgs, KubernetesArgs, PodArgs, TargetArgs};
 use crate::config::error::ValueError;
 use crate::config::error_list::ConfigErrors;
 use crate::config::{lease, value};
-use crate::kubernetes::{PodName, Selector, Settings, Workload, is_object_name};
+use crate::kubernetes::{PodName, Selector, Settings, Workload};
 
 /// The replica's pod. Each field is `None` if it was not configured.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,7 +38,7 @@ pub(super) fn settings(
     args: &KubernetesArgs,
     target: &TargetArgs,
     pod: &Pod,
-    proxy: Option<Uri>,
+    cluster: Cluster,
     errors: &mut ConfigErrors,
 ) -> Option<Settings> {
     let mut switch = |flag, text: &str| errors.check(flag, value::switch(text)).unwrap_or(false);
@@ -77,13 +79,18 @@ pub(super) fn settings(
         need(&pod.namespace, "--pod-namespace, or POD_NAMESPACE in the environment (fieldRef metadata.namespace)");
     let uid = need(&pod.uid, "--pod-uid, or POD_UID in the environment (fieldRef metadata.uid)");
     let pod = PodName { name: name?, namespace: namespace?, uid: uid? };
-    Some(Settings { pod, label, condition, events, deletion_cost, lease, proxy })
+    Some(Settings { pod, label, condition, events, deletion_cost, lease, cluster })
 }
 
-/// Parses `--kube-proxy`. An empty value counts as unset.
-pub(super) fn proxy(args: &ApiArgs, errors: &mut ConfigErrors) -> Option<Uri> {
-    let url = args.kube_proxy.as_deref().filter(|url| !url.trim().is_empty())?;
-    errors.check("--kube-proxy", parse_proxy(url))
+/// Parses the flags for reaching the API server. An empty value counts as unset.
+pub(super) fn cluster(args: &ApiArgs, errors: &mut ConfigErrors) -> Cluster {
+    let [kubeconfig, context, proxy] = [&args.kubeconfig, &args.context, &args.kube_proxy]
+        .map(|text| text.as_deref().filter(|text| !text.trim().is_empty()));
+    Cluster {
+        kubeconfig: kubeconfig.and_then(|path| errors.check("--kubeconfig", value::path(path))),
+        context: context.and_then(|name| errors.check("--context", value::plain(name))).map(str::to_owned),
+        proxy: proxy.and_then(|url| errors.check("--kube-proxy", parse_proxy(url))),
+    }
 }
 
 /// Parses `wait --workload`.

@@ -64,9 +64,9 @@ impl Config {
     /// Fails with all config errors that were found.
     pub fn from_args(args: &RunArgs) -> Result<Self, ConfigError> {
         let mut errors = ConfigErrors { warnings: args.unknown_variables.clone(), ..ConfigErrors::default() };
-        let TargetParts { target, nodes, proxy } = Target::read_for_run(&args.target, &mut errors);
+        let TargetParts { target, nodes, cluster } = Target::read_for_run(&args.target, &mut errors);
         let pod = kubernetes::pod(&args.pod, &mut errors);
-        let kubernetes = kubernetes::settings(&args.kubernetes, &args.target, &pod, proxy, &mut errors);
+        let kubernetes = kubernetes::settings(&args.kubernetes, &args.target, &pod, cluster, &mut errors);
         let identity = identity(&args.identity, &pod, &mut errors);
         let rank = priority::rank(&args.priority, &mut errors);
         let app_ready = app::ready(&args.app, target.as_ref().map(|target| &target.timing), &mut errors);

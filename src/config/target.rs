@@ -1,14 +1,12 @@
 //! The settings shared by all commands that contact a backend: the lock, its nodes and its timing.
 
-use axum::http::Uri;
-
+use crate::api_server::{Cluster, LeaseLock};
 use crate::backend::redis::node::NodeSettings;
 use crate::cli::{TargetArgs, TimingArgs};
 use crate::config::error::ValueError;
 use crate::config::error_list::ConfigErrors;
 use crate::config::nodes::NodeList;
 use crate::config::{kubernetes, lease, value};
-use crate::kubernetes::LeaseLock;
 use redleader_core::name::LockName;
 use redleader_core::timing::{Timing, TimingConfig};
 
@@ -25,15 +23,15 @@ pub struct Target {
     pub timing: Timing,
 }
 
-/// The result of parsing [`TargetArgs`]. The nodes and the proxy are available even if the target is invalid, so that
+/// The result of parsing [`TargetArgs`]. The nodes and cluster are available even if the target is invalid, so that
 /// the settings that depend on them can still be validated.
 pub(super) struct TargetParts {
     /// The target, or `None` if the lock name or the timing is invalid.
     pub(super) target: Option<Target>,
     /// The Redis nodes as configured.
     pub(super) nodes: NodeList,
-    /// The value of `--kube-proxy`.
-    pub(super) proxy: Option<Uri>,
+    /// The way to reach the API server.
+    pub(super) cluster: Cluster,
 }
 
 impl Target {
@@ -49,8 +47,8 @@ impl Target {
 
     /// Reads the target for `run`.
     pub(super) fn read_for_run(args: &TargetArgs, errors: &mut ConfigErrors) -> TargetParts {
-        let proxy = kubernetes::proxy(&args.api, errors);
-        let (is_lease, lease) = (lease::given(args).is_some(), lease::read(args, proxy.clone(), errors));
+        let cluster = kubernetes::cluster(&args.api, errors);
+        let (is_lease, lease) = (lease::given(args).is_some(), lease::read(args, cluster.clone(), errors));
         let lock = match &lease {
             Some(lease) => errors.check("--lease", LockName::parse(&lease.name)),
             None if is_lease => None,
@@ -59,7 +57,7 @@ impl Target {
         let nodes = NodeList::read(&args.redis, !is_lease, errors);
         let target = lock.zip(timing(&args.timing, is_lease, errors));
         let target = target.map(|(lock, timing)| Self { lock, nodes: nodes.settings(&timing), lease, timing });
-        TargetParts { target, nodes, proxy }
+        TargetParts { target, nodes, cluster }
     }
 
     /// Returns the names of the backend's nodes.

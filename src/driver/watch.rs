@@ -12,6 +12,7 @@ use crate::clock::{self, BootTimer, Moment};
 use crate::driver::error::ElectionError;
 use crate::driver::history::{History, Past};
 use redleader_core::Core;
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::event::Event;
 use redleader_core::leadership::{Belief, Leadership, StandBack};
 use redleader_core::reply::Answer;
@@ -91,6 +92,8 @@ struct Latest<V: ?Sized> {
     end: Option<End>,
     /// The snapshot for readers, cached until the next change.
     shown: Option<Arc<Leadership>>,
+    /// The message of the last failed request, and its time.
+    last_error: Option<Box<(String, Moment)>>,
     view: V,
 }
 
@@ -126,7 +129,7 @@ pub fn channel<V: View + 'static>(view: V) -> (Publisher<V>, Watch) {
         changed: Notify::new(),
         last_tick_us: AtomicU64::new(clock::now().as_micros()),
         history: History::default(),
-        latest: Mutex::new(Latest { count: 0, must_notify: false, end: None, shown: None, view }),
+        latest: Mutex::new(Latest { count: 0, must_notify: false, end: None, shown: None, last_error: None, view }),
     });
     (Publisher(Arc::clone(&shared)), Watch { shared, seen: 0 })
 }
@@ -162,7 +165,16 @@ impl Watch {
 
     /// Returns a one-line description of the replica's state and its cause. This is the body of `/readyz`.
     pub(crate) fn reason(&self, leadership: &Leadership, now: Moment) -> String {
-        let reason = leadership.reason(now);
+        let mut reason = leadership.reason(now);
+        // Only the server's message names the quota or policy that rejects writes, while reads still succeed.
+        let is_vacant = leadership.belief(now).is_none() && leadership.holder(now).is_none();
+        if is_vacant
+            && leadership.backend() == BackendKind::Lease
+            && let Some((message, at)) = self.shared.latest().last_error.as_deref()
+            && now.since(*at) < leadership.quarantine
+        {
+            reason = format!("{reason}; last error: {message}");
+        }
         let could_campaign = leadership.belief(now).is_none() && !leadership.draining;
         match could_campaign.then(|| self.stand_back()).flatten() {
             Some(stand_back) => format!("{reason}; {stand_back}"),
@@ -297,6 +309,10 @@ impl<V: View> Publisher<V> {
     /// Adds a leadership that only this reply reveals to the history.
     pub(super) fn note_answer(&self, answer: &Answer, now: Moment) {
         self.0.history.note_answer(answer, now);
+    }
+
+    pub(super) fn note_error(&self, message: &str, now: Moment) {
+        self.0.latest().last_error = Some(Box::new((message.to_owned(), now)));
     }
 
     /// Records that the event loop has run.

@@ -6,7 +6,6 @@ use std::sync::LazyLock;
 
 use redleader_core::name::Replica;
 
-use crate::backend::redis::node::NodeSettings;
 use crate::driver::observer::Observer;
 
 /// An error while registering the metrics.
@@ -19,9 +18,8 @@ pub(super) struct ElectorMetrics(crate::metrics::Metrics);
 
 #[cfg(feature = "metrics")]
 impl ElectorMetrics {
-    pub(super) fn new(replica: &Replica, nodes: &[NodeSettings], rank: u8) -> Result<Self, MetricsError> {
-        let names: Vec<String> = nodes.iter().map(|node| node.url.name()).collect();
-        let metrics = crate::metrics::Metrics::new(replica, &names);
+    pub(super) fn new(replica: &Replica, names: &[String], rank: u8) -> Result<Self, MetricsError> {
+        let metrics = crate::metrics::Metrics::new(replica, names);
         let metrics = metrics.map_err(|err| MetricsError(err.to_string()))?;
         metrics.set_rank(rank);
         Ok(Self(metrics))
@@ -42,7 +40,7 @@ pub(super) struct ElectorMetrics;
 #[cfg(not(feature = "metrics"))]
 impl ElectorMetrics {
     #[expect(clippy::unnecessary_wraps, reason = "same signature as with the `metrics` feature")]
-    pub(super) fn new(_: &Replica, _: &[NodeSettings], _: u8) -> Result<Self, MetricsError> {
+    pub(super) fn new(_: &Replica, _: &[String], _: u8) -> Result<Self, MetricsError> {
         Ok(Self)
     }
 

@@ -6,15 +6,16 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::backend::Backend;
 use super::counts::ElectorMetrics;
 use super::error::ElectorError;
 use super::identity;
 use super::priority::Priority;
-use super::timing::{Timing, TimingConfig};
-use super::work::{WorkClaim, WorkClaims};
+use super::timing::TimingConfig;
+use super::work::{WorkClaims, wait_until_over};
 use crate::backend::redis::list::{Node, Nodes, NodesError};
 use crate::backend::redis::node::NodeSettings;
-use crate::driver::launch::{Election, ElectionConfig};
+use crate::driver::launch::ElectionConfig;
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::driver::work::Work;
@@ -30,7 +31,8 @@ use redleader_core::request::Request;
 #[must_use = "it does nothing until it is started"]
 pub struct ElectorBuilder {
     lock: String,
-    nodes: Result<Nodes, NodesError>,
+    /// The Redis nodes, or `None` if `lock` names a Lease.
+    nodes: Option<Result<Nodes, NodesError>>,
     identity: Option<String>,
     timing: TimingConfig,
     priority: Priority,
@@ -51,8 +53,8 @@ impl ElectorBuilder {
         self
     }
 
-    /// Sets the TTL (default 8 s), which is the longest time for which the lock outlives a crashed leader. The other
-    /// durations are derived from it.
+    /// Sets the TTL (default 8 s, or 15 s on a Lease), which is the longest time for which the lock outlives a crashed
+    /// leader. The other durations are derived from it.
     pub const fn ttl(mut self, ttl: Duration) -> Self {
         self.timing.ttl = ttl;
         self
@@ -65,8 +67,9 @@ impl ElectorBuilder {
     }
 
     /// Replaces the nodes. Prefer [`Elector::on`], which takes configured [`Nodes`].
+    #[doc(hidden)]
     pub fn node_settings(mut self, nodes: Vec<NodeSettings>) -> Self {
-        self.nodes = Nodes::of(nodes.into_iter().map(Node::from));
+        self.nodes = Some(Nodes::of(nodes.into_iter().map(Node::from)));
         self
     }
 
@@ -77,17 +80,17 @@ impl ElectorBuilder {
     /// Fails if the lock name, the identity, the nodes or the timing are invalid, or if the thread cannot be started.
     /// An unreachable node is not an error.
     pub fn start(self) -> Result<Elector, ElectorError> {
-        let lock = LockName::parse(&self.lock).map_err(ElectorError::Lock)?;
+        let name = if self.nodes.is_some() { &self.lock } else { self.lock.rsplit('/').next().unwrap_or_default() };
+        let lock = LockName::parse(name).map_err(ElectorError::Lock)?;
         if !lock.as_str().is_ascii() {
             tracing::warn!(%lock, "the lock's name is not ASCII: a name that looks the same may be another lock");
         }
         let identity = self.identity.unwrap_or_else(identity::default_identity);
         let identity = Identity::parse(&identity).map_err(ElectorError::Identity)?;
-        let timing = Timing::new(&self.timing).map_err(ElectorError::Timing)?;
-        let nodes: Vec<NodeSettings> = self.nodes?.settings().into_iter().map(|node| node.timed(&timing)).collect();
-        let replica = Replica { lock, identity };
+        let (backend, timing) = Backend::new(&self.lock, self.nodes, self.timing)?;
+        let replica = Replica { lock, identity: identity.clone() };
         let rank = self.priority.rank();
-        let counts = ElectorMetrics::new(&replica, &nodes, rank).map_err(ElectorError::Metrics)?;
+        let counts = ElectorMetrics::new(&replica, &backend.names(), rank).map_err(ElectorError::Metrics)?;
         let release_limit = timing.node_timeout() * 2;
         let config = ElectionConfig {
             timing,
@@ -97,10 +100,10 @@ impl ElectorBuilder {
             seed: random::number()?,
             explain: Kind::cause,
         };
-        let (election, watch, requests) = Election::new(replica, nodes, config, counts.observer())?;
+        let (election, watch, requests) = backend.election(replica, config, counts.observer())?;
         let claims = Arc::new(WorkClaims::new(election.wake(), election.tick));
         election.start(Some(Arc::clone(&claims) as Arc<dyn Work>));
-        Ok(Elector { claims, requests, watch, release_limit, counts })
+        Ok(Elector { identity, claims, requests, watch, release_limit, counts })
     }
 }
 
@@ -112,6 +115,7 @@ impl ElectorBuilder {
 /// the program exits, or the other replicas have to wait for the TTL. During a panic, the drop blocks until the release
 /// is done.
 pub struct Elector {
+    identity: Identity,
     claims: Arc<WorkClaims>,
     requests: Requests,
     watch: Watch,
@@ -131,9 +135,26 @@ impl Elector {
         Self::of(lock, Nodes::new(nodes))
     }
 
+    /// Creates a builder for an election on the Kubernetes Lease `NAME` or `NAMESPACE/NAME`. Requires the `lease`
+    /// feature.
+    ///
+    /// In a pod this uses the service account, which needs the RBAC permissions `get`, `watch`, `update` and `create` on
+    /// the Lease. Elsewhere it uses `KUBECONFIG` or `~/.kube/config`. Each such election has a thread of its own.
+    #[cfg(feature = "lease")]
+    pub fn on_lease(lease: &str) -> ElectorBuilder {
+        let timing = TimingConfig::with_ttl(crate::api_server::lease::DEFAULT_DURATION);
+        ElectorBuilder { lock: lease.to_owned(), nodes: None, identity: None, timing, priority: Priority::default() }
+    }
+
     fn of(lock: &str, nodes: Result<Nodes, NodesError>) -> ElectorBuilder {
         let timing = TimingConfig::with_ttl(Duration::from_secs(8));
-        ElectorBuilder { lock: lock.to_owned(), nodes, identity: None, timing, priority: Priority::default() }
+        ElectorBuilder {
+            lock: lock.to_owned(),
+            nodes: Some(nodes),
+            identity: None,
+            timing,
+            priority: Priority::default(),
+        }
     }
 
     /// Returns a read-only view of the election. The deadline that it shows applies even if the event loop hangs.
@@ -147,6 +168,32 @@ impl Elector {
     #[must_use]
     pub fn is_leading(&self) -> bool {
         self.watch.is_leading()
+    }
+
+    /// Returns the identity of the leader, which may be this replica. Returns `None` if no leader is known, or if another
+    /// program holds the lock.
+    #[must_use]
+    pub fn leader(&self) -> Option<String> {
+        let (leadership, now) = (self.watch.leadership(), self.watch.now());
+        let other = leadership.holder(now).and_then(|holder| holder.owner.identity());
+        leadership.is_leading(now).then(|| self.identity.as_str()).or(other).map(str::to_owned)
+    }
+
+    /// Waits until this replica leads, and returns its fencing token. Unlike [`Elector::lead`], this guards no work: a
+    /// step-down releases the lock without waiting for the caller.
+    ///
+    /// # Errors
+    /// Same as [`Elector::lead`].
+    pub async fn elected(&self) -> Result<Token, ElectorError> {
+        self.until_leading(&mut self.watch.clone(), Some).await
+    }
+
+    /// Waits until the current leadership of this replica has ended, even if the election hangs. Returns at once on a
+    /// standby.
+    pub async fn stepped_down(&self) {
+        if let Some(belief) = self.watch.leading() {
+            wait_until_over(belief.token, &mut self.watch.clone()).await;
+        }
     }
 
     /// Returns a one-line description of this replica's state, such as the reason why no leader has been elected yet.
@@ -188,20 +235,25 @@ impl Elector {
         let _call = self.claims.call();
         loop {
             // The claim is dropped after the work, and then reports that the work has stopped.
-            let claim = self.next_work(&mut watch).await?;
+            let claim = self.until_leading(&mut watch, |token| WorkClaims::claim(&self.claims, token)).await?;
             let work = pin!(work(claim.token()));
             tokio::select! {
                 biased;
-                () = claim.wait_until_over(&mut watch) => {}
+                () = wait_until_over(claim.token(), &mut watch) => {}
                 output = work => return Ok(output),
             }
         }
     }
 
-    async fn next_work(&self, watch: &mut Watch) -> Result<WorkClaim, ElectorError> {
+    /// Waits for a leadership that `accept` takes.
+    async fn until_leading<T>(
+        &self,
+        watch: &mut Watch,
+        accept: impl Fn(Token) -> Option<T>,
+    ) -> Result<T, ElectorError> {
         loop {
-            if let Some(claim) = watch.leading().and_then(|belief| WorkClaims::claim(&self.claims, belief.token)) {
-                return Ok(claim);
+            if let Some(accepted) = watch.leading().and_then(|belief| accept(belief.token)) {
+                return Ok(accepted);
             }
             if !watch.changed().await {
                 return Err(self.ended().await.err().unwrap_or(ElectorError::Ended));
@@ -210,7 +262,7 @@ impl Elector {
     }
 
     /// Steps down if this replica is the leader: the work is dropped, and then the lock is released. The replica does
-    /// not campaign for `cooldown`.
+    /// not campaign for `cooldown`, even if it is a standby.
     ///
     /// # Errors
     /// Same as [`Elector::lead`].

@@ -13,7 +13,7 @@ use crate::driver::ElectionError;
 use redleader_core::name::NameError;
 
 /// An error while starting or running an election.
-#[derive(Debug, Error)]
+#[derive(Error)]
 #[non_exhaustive]
 pub enum ElectorError {
     /// The lock's name is not valid.
@@ -36,6 +36,9 @@ pub enum ElectorError {
     /// A node is listed twice; see [`NodesError::Twice`].
     #[error("{}", NodesError::Twice(.0.clone()))]
     Twice(String),
+    /// The Lease's name or timing is invalid, or there is no usable service account or kubeconfig.
+    #[error("the Lease: {0}")]
+    Lease(String),
     /// The durations are unsafe, individually or in combination.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Timing(Vec<TimingError>),
@@ -52,6 +55,8 @@ pub enum ElectorError {
     #[error("the elector was shut down")]
     Ended,
 }
+
+crate::error_format::debug_as_display!(ElectorError);
 
 impl From<NodesError> for ElectorError {
     fn from(error: NodesError) -> Self {

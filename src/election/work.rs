@@ -127,18 +127,18 @@ impl WorkClaim {
     pub(super) const fn token(&self) -> Token {
         self.token
     }
+}
 
-    /// Waits until the work has to stop.
-    pub(super) async fn wait_until_over(&self, watch: &mut Watch) {
-        // The deadline cannot be enforced without the alarm thread, so stop the work.
-        let Ok(mut alarm) = Alarm::at(watch.now()) else { return };
-        loop {
-            let Some(belief) = watch.leading().filter(|belief| belief.token == self.token) else { return };
-            alarm.set(belief.work_until);
-            tokio::select! {
-                more = watch.changed() => if !more { return },
-                () = &mut alarm => {}
-            }
+/// Waits until the work of this leadership has to stop.
+pub(super) async fn wait_until_over(token: Token, watch: &mut Watch) {
+    // The deadline cannot be enforced without the alarm thread, so stop the work.
+    let Ok(mut alarm) = Alarm::at(watch.now()) else { return };
+    loop {
+        let Some(belief) = watch.leading().filter(|belief| belief.token == token) else { return };
+        alarm.set(belief.work_until);
+        tokio::select! {
+            more = watch.changed() => if !more { return },
+            () = &mut alarm => {}
         }
     }
 }

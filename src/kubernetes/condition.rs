@@ -9,11 +9,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::core::params::Patch;
 use serde_json::{Value, json};
 
-use super::failure::Failure;
-use super::notation::{camel_case, timestamp};
 use super::pod::{CONDITION, Pod};
 use super::publisher::{Publish, PublisherContext};
 use super::snapshot::Snapshot;
+use crate::api_server::failure::Failure;
+use crate::api_server::notation::{camel_case, timestamp};
 use crate::wall_clock;
 use redleader_core::reply::Token;
 

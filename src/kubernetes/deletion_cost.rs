@@ -4,10 +4,10 @@
 use kube::core::params::Patch;
 use serde_json::json;
 
-use super::failure::Failure;
 use super::pod::{DELETION_COST, Pod};
 use super::publisher::{Publish, PublisherContext};
 use super::snapshot::Snapshot;
+use crate::api_server::failure::Failure;
 
 /// The leader's cost: above the default of 0, and below what a user would set to protect a pod.
 pub(super) const LEADER_COST: &str = "1000";

@@ -9,11 +9,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
 use k8s_openapi::jiff::Timestamp;
 use serde::de::IgnoredAny;
 
-use super::failure::Failure;
-use super::notation::timestamp;
 use super::publisher::{PublisherContext, RetryState, wait_for};
 use super::settings::PodName;
 use super::snapshot::Snapshot;
+use crate::api_server::failure::Failure;
+use crate::api_server::notation::timestamp;
 use crate::backoff::sleep;
 use crate::clock::{self, Moment};
 use crate::metrics::PublisherMetrics;

@@ -7,11 +7,11 @@ use k8s_openapi::api::core::v1;
 use kube::core::params::Patch;
 use serde_json::json;
 
-use super::api::Api;
-use super::failure::Failure;
 use super::pod::{LEADER, Pod, ROLE, TOKEN};
-use super::rbac::{self, Permission};
-use super::settings::is_object_name;
+use crate::api_server::client::Api;
+use crate::api_server::failure::Failure;
+use crate::api_server::notation::is_object_name;
+use crate::api_server::permission::{self, Permission};
 use crate::metrics::publishing::Code;
 
 /// A label selector that matches all pods of a release.
@@ -45,7 +45,7 @@ impl Selector {
     /// Describes the missing RBAC permissions for [`Selector::label_leader`] in one line. Returns `None` if none is
     /// missing or the check fails.
     pub async fn missing_permissions(&self, api: &Api) -> Option<String> {
-        rbac::missing_rules(api, api.namespace(), &[Permission::LIST_PODS, Permission::PATCH_PODS])
+        permission::missing_rules(api, api.namespace(), &[Permission::LIST_PODS, Permission::PATCH_PODS])
             .await
             .unwrap_or_default()
     }

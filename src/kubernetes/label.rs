@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::failure::Failure;
 use super::pod::{LEADER, Pod, ROLE, STANDBY, TOKEN};
 use super::publisher::{Publish, PublisherContext};
 use super::routing::Routing;
 use super::snapshot::{Ended, Snapshot};
+use crate::api_server::failure::Failure;
 use redleader_core::event::StepDown;
 use redleader_core::reply::Token;
 

@@ -12,20 +12,18 @@ use kube::core::params::Patch;
 use serde_json::{Value, json};
 use tracing::warn;
 
-use super::api::Objects;
-use super::failure::Failure;
-use super::notation::timestamp;
 use super::pod::{Pod, TOKEN};
 use super::publisher::{Publish, PublisherContext};
-use super::rbac::{self, Permission};
 use super::snapshot::{Lead, Snapshot};
+use crate::api_server::client::Objects;
+use crate::api_server::failure::Failure;
+use crate::api_server::notation::{LOCK, timestamp};
+use crate::api_server::permission::{self, Permission};
 use crate::metrics::publishing::Code;
 use crate::wall_clock;
 use redleader_core::name::Replica;
 use redleader_core::reply::Token;
 
-/// The annotation that names the mirrored lock. A Lease without it is not a mirror, and may be a lock itself.
-pub(super) const LOCK: &str = "redleader.dev/lock";
 /// The annotation with the UID of the pod that last wrote the Lease, since two pods may have the same identity.
 const POD_UID: &str = "redleader.dev/pod-uid";
 /// The annotation in which an earlier leader notifies the Lease's holder that it is still leading.
@@ -204,7 +202,7 @@ fn whole_seconds(ttl: Duration) -> i32 {
 /// ReplicaSet is resolved to its own owner, because old ReplicaSets are deleted after a few rollouts.
 async fn workload(context: &PublisherContext) -> Result<Option<OwnerReference>, Failure> {
     let (api, namespace) = (&context.api, &context.pod.namespace);
-    if !rbac::is_granted(api, namespace, &Permission::GET_PODS).await? {
+    if !permission::is_granted(api, namespace, &Permission::GET_PODS).await? {
         return Ok(None);
     }
     let Some(pod) = context.pods().find::<Pod>(&context.pod.name).await? else { return Ok(None) };
@@ -216,7 +214,7 @@ async fn workload(context: &PublisherContext) -> Result<Option<OwnerReference>, 
     if owner.kind != "ReplicaSet" || !owner.api_version.starts_with("apps/") {
         return Ok(Some(reference(owner)));
     }
-    if !rbac::is_granted(api, namespace, &Permission::GET_REPLICASETS).await? {
+    if !permission::is_granted(api, namespace, &Permission::GET_REPLICASETS).await? {
         return Ok(None);
     }
     // Only the metadata is needed, so the `Pod` type can deserialize it.

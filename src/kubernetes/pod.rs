@@ -8,10 +8,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use super::api::Api;
 use super::containers::{AppContainer, ContainerStatus, PodSpec};
 use super::settings::PodName;
-use super::watching::keep_watching;
+use crate::api_server::client::Api;
+pub(super) use crate::api_server::notation::TOKEN;
+use crate::api_server::watching::keep_watching;
 use redleader_core::reply::Token;
 
 /// The label of every replica's pod: [`LEADER`] or [`STANDBY`].
@@ -20,8 +21,6 @@ pub(super) const ROLE: &str = "redleader.dev/role";
 pub(super) const LEADER: &str = "leader";
 /// The value of [`ROLE`] on all other pods.
 pub(super) const STANDBY: &str = "standby";
-/// The annotation with the fencing token of the pod's last leadership.
-pub(super) const TOKEN: &str = "redleader.dev/token";
 /// The type of the pod condition.
 pub(super) const CONDITION: &str = "redleader.dev/leader";
 /// The annotation that determines which pods a ReplicaSet deletes first when it scales down.

@@ -10,11 +10,12 @@ use tracing::info;
 
 use super::condition;
 use super::deletion_cost::LEADER_COST;
-use super::failure::Failure;
 use super::pod::{DELETION_COST, LEADER, Pod, ROLE, STANDBY};
 use super::publisher::{Publish, PublisherContext};
-use super::settings::{Settings, is_object_name};
+use super::settings::Settings;
 use super::snapshot::Snapshot;
+use crate::api_server::failure::Failure;
+use crate::api_server::notation::is_object_name;
 use redleader_core::reply::Token;
 
 /// The pods of previous leaders, and the fencing token of their successor.

@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tracing::{debug, info, warn};
 
-use super::api::{Api, Objects, REQUEST_LIMIT};
-use super::failure::Failure;
 use super::pod::{LEADER, Pod};
 use super::settings::PodName;
 use super::snapshot::Snapshot;
+use crate::api_server::client::{Api, Objects, REQUEST_LIMIT};
+use crate::api_server::failure::Failure;
 use crate::backoff::{Backoff, sleep, spread};
 use crate::clock::{self, Moment};
 use crate::metrics::PublisherMetrics;

@@ -9,11 +9,11 @@ use std::time::Duration;
 use serde_json::json;
 use tracing::{info, warn};
 
-use super::failure::Failure;
 use super::lease_mirror::{LeaseMirror, LeaseView, RIVAL};
-use super::notation::timestamp;
 use super::publisher::PublisherContext;
 use super::snapshot::Lead;
+use crate::api_server::failure::Failure;
+use crate::api_server::notation::timestamp;
 use crate::backoff::sleep;
 use crate::metrics::Metrics;
 use crate::wall_clock;

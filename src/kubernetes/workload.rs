@@ -9,12 +9,12 @@ use k8s_openapi::api::core::v1;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Deserialize;
 
-use super::api::{Api, REQUEST_LIMIT};
-use super::failure::{Failure, within};
-use super::notation::timestamp;
 use super::pod::Pod;
-use super::rbac::{self, Permission};
-use super::settings::is_object_name;
+use crate::api_server::client::{Api, REQUEST_LIMIT};
+use crate::api_server::failure::{Failure, within};
+use crate::api_server::notation::is_object_name;
+use crate::api_server::notation::timestamp;
+use crate::api_server::permission::{self, Permission};
 
 /// The annotation with the revision of a Deployment, and of each of its ReplicaSets.
 const REVISION: &str = "deployment.kubernetes.io/revision";
@@ -108,7 +108,7 @@ impl Workload {
     /// Describes the missing RBAC permissions for `wait` in one line. Returns `None` if none is missing or the check
     /// fails.
     pub async fn missing_permissions(&self, api: &Api) -> Option<String> {
-        rbac::missing_rules(api, api.namespace(), &self.permissions()).await.unwrap_or_default()
+        permission::missing_rules(api, api.namespace(), &self.permissions()).await.unwrap_or_default()
     }
 
     fn permissions(&self) -> Vec<Permission> {

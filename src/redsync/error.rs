@@ -11,7 +11,7 @@ use crate::backend::redis::url::NodeUrlError;
 use redleader_core::reply::Kind;
 
 /// An error while creating a [`Redsync`](crate::redsync::Redsync).
-#[derive(Debug, Error)]
+#[derive(Error)]
 #[non_exhaustive]
 pub enum SetupError {
     /// The list of nodes is empty; see [`NodesError::NoNodes`].
@@ -33,6 +33,8 @@ pub enum SetupError {
     System(#[from] io::Error),
 }
 
+crate::error_format::debug_as_display!(SetupError);
+
 impl From<NodesError> for SetupError {
     fn from(error: NodesError) -> Self {
         match error {
@@ -46,7 +48,7 @@ impl From<NodesError> for SetupError {
 /// An error while locking, extending, unlocking or checking a [`Mutex`](crate::redsync::Mutex).
 ///
 /// Errors that come from nodes include the node names. If several variants apply, the first one is returned.
-#[derive(Debug, Error)]
+#[derive(Error)]
 #[non_exhaustive]
 pub enum MutexError {
     /// A quorum of nodes has another value. This is go-redsync's `ErrTaken`.
@@ -145,6 +147,8 @@ pub enum MutexError {
         source: io::Error,
     },
 }
+
+crate::error_format::debug_as_display!(MutexError);
 
 impl MutexError {
     /// Returns the lock's name.

@@ -148,6 +148,9 @@ pub enum NoLeader {
     Free,
 }
 
+/// The words before the remaining time in the reason for a Lease.
+const COUNTDOWN: &str = " in quarantine for ";
+
 impl NoLeader {
     /// Derives the reason from the nodes' names and obstacles. `holder` is the owner that has a quorum of keys, if any.
     #[must_use]
@@ -194,7 +197,9 @@ impl NoLeader {
     fn of_lease(name: &str, obstacle: &Obstacle, holder: Option<&Owner>) -> Self {
         Self::NoQuorum(match (obstacle, holder) {
             (Obstacle::Error(kind), _) => format!("{name}: {} ({})", kind.as_str(), kind.advice()),
-            (Obstacle::Quarantine(_), _) => format!("{name} is new or was deleted, and in quarantine"),
+            (Obstacle::Quarantine(left), _) => {
+                format!("{name} is new or was deleted, and{COUNTDOWN}{:.1} s more", left.as_secs_f64())
+            }
             (Obstacle::Held, Some(holder)) => return Self::Held(holder.clone()),
             (Obstacle::Held | Obstacle::NoExpiry, _) => format!("{name} is kept for another replica"),
             (Obstacle::Silent, _) => format!("{name} has not answered yet"),
@@ -204,7 +209,13 @@ impl NoLeader {
     /// Returns true if both are the same reason, ignoring the remaining time.
     #[must_use]
     pub fn is_as(&self, other: &Self) -> bool {
-        self == other || matches!((self, other), (Self::Quarantine(_), Self::Quarantine(_)))
+        match (self, other) {
+            (Self::NoQuorum(one), Self::NoQuorum(other)) => {
+                one.split(COUNTDOWN).next() == other.split(COUNTDOWN).next()
+            }
+            (Self::Quarantine(_), Self::Quarantine(_)) => true,
+            _ => self == other,
+        }
     }
 }
 

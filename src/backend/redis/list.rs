@@ -96,8 +96,8 @@ impl From<NodeSettings> for Node {
 pub struct Nodes(Arc<[NodeSettings]>);
 
 impl Nodes {
-    /// Creates a list from URLs, as accepted by [`Node::new`]. One string may contain several URLs, separated by commas
-    /// or newlines.
+    /// Creates a list from URLs, as accepted by [`Node::new`]. For a single string with several URLs, use
+    /// `text.parse::<Nodes>()`.
     ///
     /// # Errors
     /// Fails if the list is empty, a URL is invalid, or a node is listed twice.
@@ -138,8 +138,17 @@ impl Nodes {
     }
 }
 
+/// Parses URLs that are separated by commas or newlines, as in an environment variable.
+impl std::str::FromStr for Nodes {
+    type Err = NodesError;
+
+    fn from_str(urls: &str) -> Result<Self, NodesError> {
+        Self::new([urls])
+    }
+}
+
 /// An invalid list of nodes.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[derive(Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum NodesError {
     /// The list is empty.
@@ -157,3 +166,5 @@ pub enum NodesError {
     #[error("the node {0} is in the list twice: name each server once")]
     Twice(String),
 }
+
+crate::error_format::debug_as_display!(NodesError);

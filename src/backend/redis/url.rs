@@ -67,7 +67,7 @@ pub(crate) enum Endpoint {
 }
 
 /// An invalid node URL. No variant includes part of the URL, which may contain a password.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[derive(Clone, Copy, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum NodeUrlError {
     /// The scheme is missing or unknown.
@@ -143,6 +143,8 @@ pub enum NodeUrlError {
     #[error("has a URL or an `@` after a `#`: write each URL on a line of its own, and a `#` in a password as %23")]
     InComment,
 }
+
+crate::error_format::debug_as_display!(NodeUrlError);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Transport {

@@ -153,8 +153,16 @@ problems! {
         "wait, and restart Redis nodes one at a time";
     /// The service account lacks RBAC permissions on the Lease.
     LeasePermissions "lease-rights" Refused
-        "no leader can be elected, or without `watch` a handover takes seconds"
+        "no leader can be elected"
         "add them to the Role of the service account";
+    /// The service account may not watch the Lease.
+    LeaseWatch "lease-rights" Warning
+        "a handover takes seconds instead of milliseconds"
+        "add them to the Role of the service account";
+    /// The API server rejects or alters a write of the Lease.
+    LeaseWrite "lease-write" Refused
+        "no leader can be elected, and a current leader may lose the lock"
+        "exempt the Lease from the quota, policy or webhook that the message names, or repair its namespace or etcd";
     /// The API server is too slow for the TTL.
     SlowApi "slow-api" Warning
         "extends can time out, and then the leader steps down"

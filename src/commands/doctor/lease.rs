@@ -2,17 +2,17 @@
 
 use std::io;
 
+use crate::api_server::{Api, LeaseLock};
 use crate::commands::doctor::finding::{Finding, Problem};
 use crate::commands::observe::Observation;
 use crate::commands::query::LockReader;
 use crate::config::Target;
-use crate::kubernetes::{Api, LeaseLock};
 use redleader_core::timing::Short;
 
 /// The number of round trips that an extend takes after a conflict.
 const TRIPS: u32 = 3;
 
-/// Reads the Lease, and checks RBAC permissions, latency and the current holder's duration.
+/// Reads the Lease, and checks RBAC permissions, a write as a dry run, and the current holder's duration.
 pub(super) async fn check(lease: &LeaseLock, target: &Target) -> io::Result<(Observation, Vec<Finding>)> {
     let mut reader = LockReader::start(target.clone())?;
     let mut seen = reader.observe(None).await;
@@ -23,15 +23,31 @@ pub(super) async fn check(lease: &LeaseLock, target: &Target) -> io::Result<(Obs
     let (node, timing) = (&seen.nodes[0], &target.timing);
     let mut findings = Vec::new();
     let mut add = |problem, what: String| findings.push(Finding::at(&node.node, problem, what));
-    let api = Api::connect(lease.proxy.as_ref()).map_err(io::Error::other)?;
-    if let Ok(Some(missing)) = lease.missing_permissions(&api).await {
+    let api = Api::connect(&lease.cluster).map_err(io::Error::other)?.for_lock(timing.round_timeout());
+    if let Ok(Some(missing)) = lease.missing_permissions(&api, &["watch"]).await {
+        add(Problem::LeaseWatch, missing);
+    }
+    if let Ok(Some(missing)) = lease.missing_permissions(&api, &["get", "update", "create"]).await {
         add(Problem::LeasePermissions, missing);
     } else if let Some(kind) = node.error {
         add(Problem::Void(kind), kind.cause().to_owned());
-    }
-    if let Some(trip) = node.latency.filter(|trip| *trip * TRIPS > timing.node_timeout()) {
-        let limit = Short(timing.node_timeout());
-        add(Problem::SlowApi, format!("a round trip takes {} ms, and the node timeout is {limit}", trip.as_millis()));
+    } else {
+        match lease.try_write(&api).await {
+            Err(failure) => add(Problem::LeaseWrite, failure.text),
+            Ok(write) if write * TRIPS > timing.node_timeout() => {
+                let limit = Short(timing.node_timeout());
+                add(
+                    Problem::SlowApi,
+                    format!("a write takes {} ms, and the node timeout is {limit}", write.as_millis()),
+                );
+            }
+            Ok(_) => {}
+        }
+        // A holder that still extends the Lease proves that etcd accepts writes.
+        let is_renewed = seen.holder().is_some_and(|held| held.left + timing.round_timeout() > node.ttl);
+        if !is_renewed && let Some(failure) = lease.storage_error(&api, timing.quarantine()).await {
+            add(Problem::LeaseWrite, failure.text);
+        }
     }
     if node.owner.as_ref().is_some_and(|owner| owner.identity().is_none()) && node.ttl < timing.ttl() {
         let (theirs, ours) = (Short(node.ttl), Short(timing.ttl()));

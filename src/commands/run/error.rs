@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+use crate::api_server::ConnectError;
 use crate::commands::connect;
 use crate::driver::ElectionError;
 use crate::http::BindError;
-use crate::kubernetes::ConnectError;
 use crate::output::exit::ExitCode;
 use crate::supervisor::CommandError;
 use redleader_core::backend_kind::BackendKind;

@@ -20,6 +20,12 @@ const FREE: Duration = Duration::from_secs(1);
 const SECOND_US: u64 = 1_000_000;
 
 impl Entry {
+    /// Returns the content that puts a record in quarantine.
+    #[must_use]
+    pub fn marker(duration: Duration, token: u64, renewed_us: u64) -> Self {
+        Self { holder: Some(Owner::found(MARKER)), duration, token, renewed_us }
+    }
+
     pub(super) fn is_marker(&self) -> bool {
         self.holder.as_ref().is_some_and(|holder| holder.as_str() == MARKER)
     }
@@ -95,12 +101,7 @@ impl CasBackend {
     /// Starts the quarantine of a missing or blank record. Only a marker is ever created: a create has no version
     /// precondition, so a late create could take the place of any holder.
     fn without_record(&self, now: Moment, task: &Task, write: impl FnOnce(Entry) -> Call) -> Step {
-        let marker = |duration| Entry {
-            holder: Some(Owner::found(MARKER)),
-            duration,
-            token: self.token,
-            renewed_us: self.time_us(now),
-        };
+        let marker = |duration| Entry::marker(duration, self.token, self.time_us(now));
         match &task.request.what {
             _ if task.responses == 0 => Step::Call(Call::Read),
             Operation::Observe { quarantine } => self.check_answer(now, &marker(*quarantine), *quarantine),

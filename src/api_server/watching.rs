@@ -6,10 +6,10 @@ use serde::Deserialize;
 use serde_json::Value;
 use tracing::debug;
 
-use super::api::{Api, Objects};
+use super::client::{Api, Objects};
 use super::failure::{Failure, within};
+use crate::api_code::Code;
 use crate::backoff::{Backoff, sleep, spread};
-use crate::metrics::publishing::Code;
 
 /// The nominal duration of a watch. Each new watch starts with the full object, which acts as a periodic resync. A
 /// silently dropped connection is detected by then, or earlier if another request times out.
@@ -24,7 +24,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(8);
 const MAX_PAUSE_WITHOUT_PERMISSIONS: Duration = Duration::from_secs(300);
 
 /// Calls `on_change` with each state of an object, or with `None` when it is deleted. Never returns.
-pub(super) async fn keep_watching(
+pub async fn keep_watching(
     api: &Api,
     objects: &Objects<'_>,
     name: &str,

@@ -4,12 +4,12 @@ use std::error::Error as StdError;
 use std::io;
 use std::time::Duration;
 
-use axum::http::StatusCode;
+use hyper::http::StatusCode;
 use serde::Deserialize;
 use thiserror::Error;
 use tokio_rustls::rustls;
 
-use crate::metrics::publishing::Code;
+use crate::api_code::Code;
 
 /// A failed request to the API server.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -23,12 +23,12 @@ pub struct Failure {
 
 impl Failure {
     /// Creates a failure that was detected on the client side.
-    pub(super) fn new(code: Code, text: impl Into<String>) -> Self {
+    pub fn new(code: Code, text: impl Into<String>) -> Self {
         Self { code, text: text.into() }
     }
 
     /// Creates a failure from an error response.
-    pub(super) fn of_response(request: &str, status: StatusCode, body: &[u8]) -> Self {
+    pub fn of_response(request: &str, status: StatusCode, body: &[u8]) -> Self {
         #[derive(Deserialize)]
         struct Status {
             message: String,
@@ -40,7 +40,7 @@ impl Failure {
     }
 
     /// Creates a failure from a connection error. The message names `proxy` if one is used.
-    pub(super) fn of_connection(request: &str, proxy: Option<&str>, error: &(dyn StdError + 'static)) -> Self {
+    pub fn of_connection(request: &str, proxy: Option<&str>, error: &(dyn StdError + 'static)) -> Self {
         let (code, chain) = unwrap_chain(error);
         let proxy = proxy.map(|proxy| format!(" through the proxy {proxy}")).unwrap_or_default();
         Self::new(code, format!("{request}{proxy}: {chain}"))
@@ -48,7 +48,7 @@ impl Failure {
 }
 
 /// Runs a request with a timeout.
-pub(super) async fn within<T>(
+pub async fn within<T>(
     limit: Duration,
     name: &str,
     request: impl Future<Output = Result<T, Failure>>,

@@ -1,4 +1,4 @@
-//! An in-cluster client for the API server. Each request has a timeout, and retrying is left to the callers, except for
+//! A client for the API server. Each request has a timeout, and retrying is left to the callers, except for
 //! one retry with a fresh token after a 401.
 
 use std::fmt;
@@ -6,32 +6,34 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use axum::body::{Body, BodyDataStream, to_bytes};
-use axum::http::header::{ACCEPT, AUTHORIZATION, DATE, RETRY_AFTER};
-use axum::http::{HeaderMap, HeaderValue, Request, Response, Uri};
 use futures_util::StreamExt as _;
+use http_body_util::{BodyDataStream, BodyExt as _, Limited};
+use hyper::body::Bytes;
+use hyper::http::header::{ACCEPT, AUTHORIZATION, DATE, RETRY_AFTER};
+use hyper::http::{HeaderMap, HeaderValue, Request, Response, Uri};
 use k8s_openapi::jiff::fmt::rfc2822::DateTimeParser;
+use kube::client::Body;
 use kube::core::params::{GetParams, ListParams, Patch, PatchParams, PostParams};
 use kube::core::{Resource, request};
 use kube::{Client, Config};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use thiserror::Error;
 use tokio::sync::watch;
 use tokio_rustls::rustls;
 use tracing::warn;
 
+use super::cluster::{Cluster, ConnectError};
 use super::failure::{Failure, within};
-use super::token::{TokenError, TokenFile};
+use super::token::TokenFile;
+use crate::api_code::Code;
 use crate::backoff::{sleep, spread};
 use crate::clock::{self, Moment};
 use crate::input::typed;
-use crate::metrics::publishing::Code;
 use redleader_core::timing::Short;
 
 /// The timeout of one request, from acquiring a connection to the last byte of the response.
-pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(5);
+pub const REQUEST_LIMIT: Duration = Duration::from_secs(5);
 
 /// The upper bound on a `Retry-After` delay.
 const MAX_RETRY_AFTER: Duration = Duration::from_hours(1);
@@ -39,31 +41,11 @@ const MAX_RETRY_AFTER: Duration = Duration::from_hours(1);
 /// The maximum size of a response or a watch line. A Kubernetes object is at most 1.5 MiB.
 const MAX_BYTES: usize = 4 << 20;
 
-/// An error from setting up the API client.
-#[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum ConnectError {
-    /// This process is not running in a pod, or the pod has no service account token.
-    #[error(
-        "cannot reach the Kubernetes API from here: {0} (in a pod, KUBERNETES_SERVICE_HOST is set, and \
-         automountServiceAccountToken must not be false)"
-    )]
-    InCluster(#[source] kube::config::InClusterError),
-    /// The service account token is unusable.
-    #[error("cannot use the service account's token: {0}")]
-    Token(#[from] TokenError),
-    /// The CA certificate or the proxy is unusable.
-    #[error("cannot use the service account's files or --kube-proxy: {0}")]
-    Client(#[source] Box<kube::Error>),
-    /// A timer cannot be created, because the process is out of file descriptors.
-    #[error("cannot create a timer: {0}")]
-    Timer(#[source] std::io::Error),
-}
-
 /// A client for the API server. The service account token is read from its file for each request.
 pub struct Api {
     config: Config,
-    token: TokenFile,
+    /// The service account token, or `None` if `kube` adds the credentials of a kubeconfig.
+    token: Option<TokenFile>,
     proxy: Option<String>,
     client: Mutex<Client>,
     reconnects: watch::Sender<u64>,
@@ -88,27 +70,25 @@ impl fmt::Debug for Api {
 }
 
 impl Api {
-    /// Creates a client from the in-cluster configuration. Must be called inside a tokio runtime.
+    /// Creates a client. Must be called inside a tokio runtime.
     ///
     /// # Errors
-    /// Fails if this process is not running in a pod, or cannot read its service account files.
-    pub fn connect(proxy: Option<&Uri>) -> Result<Self, ConnectError> {
+    /// Fails if there is neither a usable service account nor a usable kubeconfig.
+    pub fn connect(cluster: &Cluster) -> Result<Self, ConnectError> {
         // With two crypto providers in the dependency tree, rustls panics on the first connection unless one is
         // installed. An error means that one already is.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let mut config = Config::incluster().map_err(ConnectError::InCluster)?;
-        let token = TokenFile::open(config.auth_info.token_file.take().unwrap_or_default().into())?;
+        let (mut config, token) = cluster.load()?;
         // kube would retry a request for minutes, by which time its content may be stale.
         config.default_retry = false;
         config.connect_timeout = Some(REQUEST_LIMIT);
         config.write_timeout = Some(REQUEST_LIMIT);
-        config.proxy_url = proxy.cloned();
         let client = Client::try_from(config.clone()).map_err(|err| ConnectError::Client(Box::new(err)))?;
         let (reconnects, _) = watch::channel(0);
         Ok(Self {
             config,
             token,
-            proxy: proxy.map(ToString::to_string),
+            proxy: cluster.proxy.as_ref().map(ToString::to_string),
             client: Mutex::new(client),
             reconnects,
             busy_until: Mutex::new(clock::now()),
@@ -125,27 +105,28 @@ impl Api {
     ///
     /// API priority and fairness lets a request queue for a quarter of its server-side timeout, so that timeout is four
     /// times as long. A late write is harmless here, because it is conditional.
-    pub(super) fn for_lock(self, limit: Duration) -> Self {
+    #[must_use]
+    pub fn for_lock(self, limit: Duration) -> Self {
         Self { limit, server_limit: limit * 4, max_retry_after: Duration::ZERO, ..self }
     }
 
     /// Returns the server's time in whole seconds, as of its latest response.
-    pub(super) fn date(&self) -> Option<SystemTime> {
+    pub fn date(&self) -> Option<SystemTime> {
         *self.date.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the namespace of the service account, which is also the pod's.
-    pub(super) fn namespace(&self) -> &str {
+    pub fn namespace(&self) -> &str {
         typed::trim(&self.config.default_namespace)
     }
 
     /// Returns a handle to the objects of kind `K` in `namespace`, or to cluster-scoped objects for `None`.
-    pub(super) fn objects<K: Resource<DynamicType = ()>>(&self, namespace: Option<&str>) -> Objects<'_> {
-        Objects { api: self, requests: request::Request::new(K::url_path(&(), namespace)) }
+    pub fn objects<K: Resource<DynamicType = ()>>(&self, namespace: Option<&str>) -> Objects<'_> {
+        Objects { api: self, requests: request::Request::new(K::url_path(&(), namespace)), post: PostParams::default() }
     }
 
     /// Returns a channel that changes whenever callers must restart their watches.
-    pub(super) fn reconnects(&self) -> watch::Receiver<u64> {
+    pub fn reconnects(&self) -> watch::Receiver<u64> {
         self.reconnects.subscribe()
     }
 
@@ -163,16 +144,19 @@ impl Api {
         let connection = *self.reconnects.borrow();
         let exchange = async {
             let response = self.send(&name, request).await?;
-            let bytes = to_bytes(Body::new(response.into_body()), MAX_BYTES).await;
-            let bytes = bytes.map_err(|err| Failure::of_connection(&name, self.proxy.as_deref(), &err))?;
+            let bytes = read(response.into_body()).await;
+            let bytes = bytes.map_err(|err| Failure::of_connection(&name, self.proxy.as_deref(), &*err))?;
             serde_json::from_slice(&bytes)
                 .map_err(|err| Failure::new(Code::Other, format!("{name}: not the expected object: {err}")))
         };
         let result = self.limited(&name, exchange).await;
         match result.as_ref().map_err(|failure| failure.code) {
             Err(Code::Timeout) => self.reconnect(connection),
-            // A new connection may reach another API server, and uses the current CA. Watches have their own.
-            Err(Code::TooMany | Code::Server | Code::Connect | Code::Tls) => self.replace_pool(),
+            // A new connection may reach another API server, and uses the current CA. Watches have their own. A new
+            // client would run a kubeconfig's credential plugin again, which blocks this thread.
+            Err(Code::TooMany | Code::Server | Code::Connect | Code::Tls) if self.config.auth_info.exec.is_none() => {
+                self.replace_pool()
+            }
             Ok(_) | Err(_) => {}
         }
         result
@@ -192,7 +176,7 @@ impl Api {
     }
 
     /// Sends a request. After a 401, reconnects and retries once with the current token.
-    async fn send(&self, name: &str, request: Request<Vec<u8>>) -> Result<Response<kube::client::Body>, Failure> {
+    async fn send(&self, name: &str, request: Request<Vec<u8>>) -> Result<Response<Body>, Failure> {
         let connection = *self.reconnects.borrow();
         let mut sent = self.send_once(name, request.clone()).await;
         if let Err(Failure { code: Code::Unauthorized, .. }) = &sent {
@@ -211,15 +195,11 @@ impl Api {
         sent
     }
 
-    async fn send_once(
-        &self,
-        name: &str,
-        mut request: Request<Vec<u8>>,
-    ) -> Result<Response<kube::client::Body>, Failure> {
+    async fn send_once(&self, name: &str, mut request: Request<Vec<u8>>) -> Result<Response<Body>, Failure> {
         request.headers_mut().insert(ACCEPT, HeaderValue::from_static("application/json"));
-        request.headers_mut().insert(AUTHORIZATION, self.token.authorization());
+        request.headers_mut().extend(self.token.as_ref().map(|token| (AUTHORIZATION, token.authorization())));
         let client = self.client.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let response = client.send(request.map(kube::client::Body::from)).await;
+        let response = client.send(request.map(Body::from)).await;
         let response = response.map_err(|err| Failure::of_connection(name, self.proxy.as_deref(), &err))?;
         *self.date.lock().unwrap_or_else(PoisonError::into_inner) = date(response.headers());
         if response.status().is_success() {
@@ -227,7 +207,7 @@ impl Api {
         }
         let (parts, body) = response.into_parts();
         // The body only explains the status, so a read error is treated as an empty body.
-        let body = to_bytes(Body::new(body), MAX_BYTES).await.unwrap_or_default();
+        let body = read(body).await.unwrap_or_default();
         if let Some(pause) = retry_after(&parts.headers).map(|pause| pause.min(self.max_retry_after)) {
             // `Retry-After` is a minimum. Add jitter, so that clients throttled together do not retry together.
             let until = clock::now() + pause + spread(pause / 2, 0.0);
@@ -260,14 +240,21 @@ impl Api {
 
 /// A handle to the objects of one kind, such as the pods in a namespace. Results are deserialized into `T`, which may
 /// cover only part of an object.
-pub(super) struct Objects<'a> {
+pub struct Objects<'a> {
     api: &'a Api,
     requests: request::Request,
+    post: PostParams,
 }
 
 impl Objects<'_> {
+    /// Makes `create` and `replace` pass through admission without storing anything.
+    pub(super) fn dry_run(mut self) -> Self {
+        self.post.dry_run = true;
+        self
+    }
+
     /// Gets an object, or returns `None` if it does not exist.
-    pub(super) async fn find<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Failure> {
+    pub async fn find<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Failure> {
         match self.api.exchange(self.requests.get(name, &GetParams::default())).await {
             Ok(object) => Ok(Some(object)),
             Err(Failure { code: Code::NotFound, .. }) => Ok(None),
@@ -276,7 +263,7 @@ impl Objects<'_> {
     }
 
     /// Lists the objects whose labels match `selector`.
-    pub(super) async fn list<T: DeserializeOwned>(&self, selector: &str) -> Result<Vec<T>, Failure> {
+    pub async fn list<T: DeserializeOwned>(&self, selector: &str) -> Result<Vec<T>, Failure> {
         #[derive(Deserialize)]
         struct List<T> {
             items: Vec<T>,
@@ -286,40 +273,40 @@ impl Objects<'_> {
     }
 
     /// Patches an object and returns the result. The patch is untyped JSON, because removing a field needs `null`.
-    pub(super) async fn patch<T: DeserializeOwned>(&self, name: &str, patch: &Patch<Value>) -> Result<T, Failure> {
+    pub async fn patch<T: DeserializeOwned>(&self, name: &str, patch: &Patch<Value>) -> Result<T, Failure> {
         self.api.exchange(self.requests.patch(name, &PatchParams::default(), patch)).await
     }
 
     /// Patches the status subresource and returns the object.
-    pub(super) async fn patch_status<T: DeserializeOwned>(
-        &self,
-        name: &str,
-        patch: &Patch<Value>,
-    ) -> Result<T, Failure> {
+    pub async fn patch_status<T: DeserializeOwned>(&self, name: &str, patch: &Patch<Value>) -> Result<T, Failure> {
         self.api.exchange(self.requests.patch_subresource("status", name, &PatchParams::default(), patch)).await
     }
 
     /// Creates an object, and returns it as the server stored it.
-    pub(super) async fn create<T: DeserializeOwned>(&self, object: &impl Serialize) -> Result<T, Failure> {
+    pub async fn create<T: DeserializeOwned>(&self, object: &impl Serialize) -> Result<T, Failure> {
         let json = serde_json::to_vec(object).expect("API objects serialize to JSON");
-        self.api.exchange(self.requests.create(&PostParams::default(), json)).await
+        self.api.exchange(self.requests.create(&self.post, json)).await
     }
 
     /// Replaces an object, and returns it as the server stored it.
-    pub(super) async fn replace(&self, name: &str, object: &Value) -> Result<Value, Failure> {
-        self.api.exchange(self.requests.replace(name, &PostParams::default(), object.to_string().into_bytes())).await
+    pub async fn replace(&self, name: &str, object: &Value) -> Result<Value, Failure> {
+        self.api.exchange(self.requests.replace(name, &self.post, object.to_string().into_bytes())).await
     }
 
     /// Watches one object for `period`. Each line of the response is a watch event.
-    pub(super) async fn watch(&self, name: &str, period: Duration) -> Result<Lines, Failure> {
+    pub async fn watch(&self, name: &str, period: Duration) -> Result<Lines, Failure> {
         let selector = format!("watch=true&fieldSelector=metadata.name%3D{name}&timeoutSeconds={}", period.as_secs());
         let uri = format!("{}?{selector}", self.requests.url_path);
         let name = format!("watch {uri}");
         let mut request = Request::new(Vec::new());
         *request.uri_mut() = parse(&name, &uri)?;
         let response = self.api.limited(&name, self.api.send(&name, request)).await?;
-        Ok(Lines { stream: Body::new(response.into_body()).into_data_stream(), rest: Vec::new(), name })
+        Ok(Lines { stream: response.into_body().into_data_stream(), rest: Vec::new(), name })
     }
+}
+
+async fn read(body: Body) -> Result<Bytes, Box<dyn std::error::Error + Send + Sync>> {
+    Ok(Limited::new(body, MAX_BYTES).collect().await?.to_bytes())
 }
 
 fn parse(name: &str, uri: &str) -> Result<Uri, Failure> {
@@ -337,16 +324,16 @@ fn date(headers: &HeaderMap) -> Option<SystemTime> {
 }
 
 /// The response of a watch, split into lines.
-pub(super) struct Lines {
-    stream: BodyDataStream,
+pub struct Lines {
+    stream: BodyDataStream<Body>,
     rest: Vec<u8>,
     /// A description of the request, for error messages.
-    pub(super) name: String,
+    pub name: String,
 }
 
 impl Lines {
     /// Returns the next line, or `None` when the server has ended the watch.
-    pub(super) async fn next(&mut self) -> Result<Option<Vec<u8>>, Failure> {
+    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Failure> {
         loop {
             if let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') {
                 let line = self.rest.drain(..=end).collect();

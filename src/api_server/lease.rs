@@ -9,7 +9,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use axum::http::Uri;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use serde::Deserialize as _;
@@ -17,26 +16,29 @@ use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
 use tracing::warn;
 
-use super::api::{Api, Objects};
+use super::client::{Api, Objects};
+use super::cluster::Cluster;
 use super::failure::Failure;
-use super::lease_mirror::LOCK;
-use super::notation::timestamp;
-use super::pod::TOKEN;
-use super::rbac::{self, Permission};
+use super::notation::{LOCK, TOKEN, is_object_name, timestamp};
+use super::permission::{self, Permission};
 use super::watching::keep_watching;
+use crate::api_code::Code;
 use crate::backend::cas::{Called, CasNode, Job, Store};
 use crate::backend::redis::error::Failure as BackendFailure;
 use crate::backoff::sleep;
-use crate::metrics::publishing::Code;
-use crate::wall_clock;
+use crate::{clock, wall_clock};
 use redleader_core::cas::{Call, Entry, Response, Stored};
 use redleader_core::kind::{Cause, Kind};
 use redleader_core::moment::micros;
 use redleader_core::name::Owner;
 use redleader_core::timing::Timing;
 
-/// The duration assumed for a Lease that specifies none, which is client-go's default.
-const DEFAULT_DURATION: Duration = Duration::from_secs(15);
+/// The minimum TTL. The node timeout is a fifth of the TTL, and an API server needs at least a second.
+pub const MIN_TTL: Duration = Duration::from_secs(5);
+/// The minimum extend interval, because each write advances `renewTime` to a later second.
+pub const MIN_EXTEND_INTERVAL: Duration = Duration::from_secs(1);
+/// The default lease duration of client-go. It is the default TTL, and is assumed for a Lease that specifies none.
+pub const DEFAULT_DURATION: Duration = Duration::from_secs(15);
 
 /// The time by which the watch may lag behind a response before it is restarted.
 const MAX_WATCH_LAG: Duration = Duration::from_secs(2);
@@ -48,11 +50,27 @@ pub struct LeaseLock {
     pub namespace: String,
     /// The Lease's name, which is also the lock name.
     pub name: String,
-    /// The HTTP proxy in front of the API server.
-    pub proxy: Option<Uri>,
+    /// The way to reach the API server.
+    pub cluster: Cluster,
 }
 
 impl LeaseLock {
+    /// Parses `NAME` or `NAMESPACE/NAME`. The default namespace is that of the service account or of the context.
+    ///
+    /// # Errors
+    /// Fails if a name is invalid, or if the default namespace is needed and unknown.
+    pub fn parse(text: &str, cluster: Cluster) -> Result<Self, String> {
+        let (namespace, name) = text.split_once('/').map_or((None, text), |(namespace, name)| (Some(namespace), name));
+        if !namespace.into_iter().chain([name]).all(is_object_name) {
+            return Err("must be NAME or NAMESPACE/NAME, with only a-z, 0-9, `-` and `.`".to_owned());
+        }
+        let namespace = namespace.map_or_else(|| cluster.namespace(), |namespace| Ok(namespace.to_owned()));
+        match namespace.map_err(|err| err.to_string())? {
+            namespace if is_object_name(&namespace) => Ok(Self { namespace, name: name.to_owned(), cluster }),
+            _ => Err("has no valid default namespace: write NAMESPACE/NAME".to_owned()),
+        }
+    }
+
     /// Returns the name under which the Lease appears as a node.
     #[must_use]
     pub fn node(&self) -> String {
@@ -62,11 +80,10 @@ impl LeaseLock {
     /// Creates the backend node with its own API client. Must be called inside the tokio runtime that polls it.
     ///
     /// # Errors
-    /// Fails with a [`ConnectError`](super::ConnectError) if this process is not running in a pod.
+    /// Fails with a [`ConnectError`](super::ConnectError) if the API client cannot be set up.
     pub fn connect(&self, timing: &Timing) -> io::Result<CasNode> {
         // The client must time out before the election does, so that it drops connections that may be dead.
-        let api =
-            Api::connect(self.proxy.as_ref()).map_err(io::Error::other)?.for_lock(timing.round_timeout() * 9 / 10);
+        let api = Api::connect(&self.cluster).map_err(io::Error::other)?.for_lock(timing.round_timeout() * 9 / 10);
         Ok(CasNode::new(
             Arc::new(LeaseStore {
                 api,
@@ -83,9 +100,53 @@ impl LeaseLock {
     ///
     /// # Errors
     /// Fails if the API server is unavailable.
-    pub async fn missing_permissions(&self, api: &Api) -> Result<Option<String>, Failure> {
-        let needed = ["get", "watch", "update", "create"].map(|verb| Permission::on_lease(verb, &self.name));
-        rbac::missing_rules(api, &self.namespace, &needed).await
+    pub async fn missing_permissions(&self, api: &Api, verbs: &[&'static str]) -> Result<Option<String>, Failure> {
+        let needed: Vec<_> = verbs.iter().map(|verb| Permission::on_lease(verb, &self.name)).collect();
+        permission::missing_rules(api, &self.namespace, &needed).await
+    }
+
+    /// Sends the write of an election as a dry run, and returns its duration.
+    ///
+    /// # Errors
+    /// Fails with the server's message if it rejects the write, and also if admission alters it.
+    pub async fn try_write(&self, api: &Api) -> Result<Duration, Failure> {
+        let leases = api.objects::<Lease>(Some(&self.namespace)).dry_run();
+        let holder = Some(Owner::found("redleader-doctor"));
+        let entry = Entry { holder, duration: DEFAULT_DURATION, token: 1, renewed_us: unix_us(wall_clock::now()) };
+        let mut conflicts = 0;
+        loop {
+            let (found, began) = (leases.find(&self.name).await?, clock::now());
+            let written = match found {
+                None => leases.create(&self.new_object(&entry)).await,
+                Some(object) => leases.replace(&self.name, &with_entry(object, &entry)).await,
+            };
+            match written {
+                Err(failure) if failure.code != Code::Conflict => return Err(failure),
+                Ok(written) if entry_of(&written).is_ok_and(|written| written != entry) => {
+                    return Err(Failure::new(Code::Other, Cause::Altered.cause()));
+                }
+                // The leader has extended meanwhile. If that keeps happening, the duration shows that writes are slow.
+                Err(_) if conflicts == 0 => conflicts += 1,
+                Ok(_) | Err(_) => return Ok(clock::now().since(began)),
+            }
+        }
+    }
+
+    /// Returns the server's error if etcd accepts no writes, which a dry run does not reveal. It creates the Lease only
+    /// if a dry run has shown that it exists, so the write reaches etcd and fails there either way.
+    pub async fn storage_error(&self, api: &Api, quarantine: Duration) -> Option<Failure> {
+        let leases = || api.objects::<Lease>(Some(&self.namespace));
+        // If the Lease is deleted just now, this starts the same quarantine as a replica would.
+        let marker = self.new_object(&Entry::marker(quarantine, 0, unix_us(wall_clock::now())));
+        leases().dry_run().create::<Value>(&marker).await.err().filter(|failure| failure.code == Code::Conflict)?;
+        leases().create::<Value>(&marker).await.err().filter(|failure| failure.code == Code::Server)
+    }
+
+    fn new_object(&self, entry: &Entry) -> Value {
+        with_entry(
+            json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": self.name}}),
+            entry,
+        )
     }
 }
 
@@ -132,10 +193,7 @@ impl LeaseStore {
         let (leases, name) = (self.leases(), &self.lease.name);
         let sent = match &call {
             Call::Read => leases.find(name).await,
-            Call::Create(entry) => {
-                let new = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": name}});
-                leases.create(&with_entry(new, entry)).await.map(Some)
-            }
+            Call::Create(entry) => leases.create(&self.lease.new_object(entry)).await.map(Some),
             Call::Replace(version, entry) => {
                 let object = serde_json::from_str(version).expect("a version is valid JSON");
                 leases.replace(name, &with_entry(object, entry)).await.map(Some)
@@ -169,16 +227,21 @@ impl LeaseStore {
     /// Returns the local time in microseconds, clamped to the one-second range of the server's `Date` header.
     fn time_us(&self) -> u64 {
         let own = wall_clock::now();
-        let time = self.api.date().map_or(own, |date| own.clamp(date, date + Duration::from_secs(1)));
-        micros(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default())
+        unix_us(self.api.date().map_or(own, |date| own.clamp(date, date + Duration::from_secs(1))))
     }
 
     /// Logs missing RBAC permissions. A missing `watch` permission would otherwise go unnoticed.
     async fn report_permissions(&self) {
-        if let Ok(Some(missing)) = self.lease.missing_permissions(&self.api).await {
+        if let Ok(Some(missing)) =
+            self.lease.missing_permissions(&self.api, &["get", "watch", "update", "create"]).await
+        {
             warn!(reason = %missing, "rights are missing: grant them in the Role; retrying meanwhile");
         }
     }
+}
+
+fn unix_us(time: SystemTime) -> u64 {
+    micros(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default())
 }
 
 const fn kind_of(code: Code) -> Kind {
@@ -199,8 +262,16 @@ fn resource_version(object: &Value) -> u64 {
 
 /// Converts a Lease into a CAS entry and its version.
 fn read(object: Value) -> Result<Stored, BackendFailure> {
+    let (entry, metadata) = (entry_of(&object)?, &object["metadata"]);
+    let Some(uid) = metadata["uid"].as_str().filter(|_| metadata["resourceVersion"].is_string()) else {
+        return Err(BackendFailure::new(Kind::Unknown, "the Lease has no uid or no resourceVersion"));
+    };
+    Ok(Stored { object: uid.into(), version: object.to_string().into(), entry })
+}
+
+fn entry_of(object: &Value) -> Result<Entry, BackendFailure> {
     let lease =
-        Lease::deserialize(&object).map_err(|err| BackendFailure::new(Kind::Unknown, format!("not a Lease: {err}")))?;
+        Lease::deserialize(object).map_err(|err| BackendFailure::new(Kind::Unknown, format!("not a Lease: {err}")))?;
     let (annotations, spec) = (lease.metadata.annotations.unwrap_or_default(), lease.spec.unwrap_or_default());
     if spec.strategy.is_some() || annotations.contains_key(LOCK) {
         return Err(BackendFailure::new(
@@ -208,16 +279,13 @@ fn read(object: Value) -> Result<Stored, BackendFailure> {
             format!("it has a strategy, or the annotation {LOCK}"),
         ));
     }
-    let Some(uid) = lease.metadata.uid.filter(|_| lease.metadata.resource_version.is_some()) else {
-        return Err(BackendFailure::new(Kind::Unknown, "the Lease has no uid or no resourceVersion"));
-    };
     let seconds = spec.lease_duration_seconds.and_then(|seconds| u64::try_from(seconds).ok());
     let holder = spec.holder_identity.filter(|holder| !holder.is_empty()).map(|holder| Owner::found(&holder));
     // A release that predates the object came from a backup or a manifest, so it is no evidence about the last holder.
     let (renewed, created) = (spec.renew_time.map(|time| time.0), lease.metadata.creation_timestamp.map(|time| time.0));
     let is_stale_release = renewed < created && holder.as_ref().is_none_or(Owner::is_reservation);
     let (holder, renewed) = if is_stale_release { (None, None) } else { (holder, renewed) };
-    let entry = Entry {
+    Ok(Entry {
         holder,
         duration: seconds.map_or(DEFAULT_DURATION, Duration::from_secs),
         // If the annotation is missing or corrupt, the API server's clock still keeps tokens increasing.
@@ -227,8 +295,7 @@ fn read(object: Value) -> Result<Stored, BackendFailure> {
             .filter(|token| *token < 1 << 52)
             .unwrap_or(0),
         renewed_us: renewed.and_then(|time| u64::try_from(time.as_microsecond()).ok()).unwrap_or(0),
-    };
-    Ok(Stored { object: uid.into(), version: object.to_string().into(), entry })
+    })
 }
 
 /// Writes `entry` into the Lease object, following client-go's conventions.

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use axum::http::HeaderValue;
+use hyper::http::HeaderValue;
 use thiserror::Error;
 
 use crate::input::{self, ReadError, typed};
