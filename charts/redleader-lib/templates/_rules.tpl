@@ -102,13 +102,14 @@ rules:
 - {values: ["app.ports[].name"], pattern: '[a-z0-9]+(-[a-z0-9]+)*', never: '^[^a-z]*$', bytes: 15, must: 'be the name of a port: up to 15 lowercase letters, digits and -, with at least one letter'}
 - {values: [listen], variables: [LISTEN], literal: true, pattern: '({{ $ipv4 }}|{{ $ipv6 }})?:{{ $port }}', must: 'be :PORT or ADDRESS:PORT with a port from 1 to 65535, such as :9797'}
 - {variables: [CONTROL], words: ['off'], pattern: 'off|@\S{1,107}|unix:(/[^/]|///)\S{0,105}|(127(\.\d+){3}|\[::1\]):{{ $port }}', must: 'be @NAME, unix:PATH, 127.0.0.1:PORT, or "off" in quotes'}
+- {variables: [CONTEXT], never: '\p{Cc}', must: be the name of a context in the kubeconfig}
 - {variables: [KUBE_PROXY], pattern: '(http://([\w.-]+|{{ $ipv6 }})(:{{ $port }})?/?)?', must: 'be http://HOST:PORT'}
 - {variables: [APP_DETECT], never: '^[01]$', must: 'not be 0 or 1, which could mean a port: write on or off, or "1," for port 1'}
 - {variables: [APP_DETECT], pattern: '(?i)on|off|true|false|yes|no||{{ $port }}( *, *{{ $port }})*,?', must: 'be on, off, or ports such as 8080,8443'}
 - {values: [appReady.check], variables: [APP_READY], never: '^(?i:file:) *([~\p{Pi}]|.*\$[A-Za-z_{].*/)', pattern: '(?i:http)://(([\w.-]*\.)?[\d_-]*[A-Za-z][\w-]*\.?|0|127\.1|{{ $ipv4 }}|{{ $ipv6 }})(:({{ $port }})?)?([/?#]([^\p{Cc} ]| +[^\p{Cc} #])*)?|(?i:file): *[^"''#\s]([^\s]| +[^#\s])*|(?i:exec):{{ $command }}', must: 'be http://HOST:PORT/PATH, file:PATH with a full path, or exec:COMMAND'}
 - {values: [wrap.onElected, wrap.onSteppedDown], variables: [ON_ELECTED, ON_STEPPED_DOWN], literal: true, references: true, pattern: '{{ $command }}', never: '^#[^\n]*$', must: be a command in which each quote is closed}
 - {values: [leadershipFile], pattern: '(/[^/:\p{Cc}]+){2,}', never: '\s#|/\.\.?(/|$)|^/redleader/', must: 'be a file in a directory of its own, such as /run/leadership/leader.json'}
-- {variables: [LEADERSHIP_FILE, REDIS_FILE, REDIS_PASSWORD_FILE, REDIS_CA_FILE, REDIS_CERT_FILE, REDIS_KEY_FILE], never: '^$|^["''~\p{Pi}]|^-----|://|\$[A-Za-z_{].*/|\s#|\n|[/.]$', must: 'be the path of a file, without ~ or $NAME, which only a shell replaces'}
+- {variables: [LEADERSHIP_FILE, REDIS_FILE, REDIS_PASSWORD_FILE, REDIS_CA_FILE, REDIS_CERT_FILE, REDIS_KEY_FILE, KUBECONFIG], never: '^$|^["''~\p{Pi}]|^-----|://|\$[A-Za-z_{].*/|\s#|\n|[/.]$', must: 'be the path of a file, without ~ or $NAME, which only a shell replaces'}
 - {values: ["preferZones[]"], variables: [ZONE], pattern: '[\w.-]{0,63}', must: 'be the name of one zone: up to 63 letters, digits and - _ .'}
 - {variables: [PREFER_ZONE], pattern: '[\w.-]{1,63}( *, *[\w.-]{1,63})*,?', must: be names of zones with commas between them}
 - {variables: [IDENTITY], pattern: '[\w.-]+', bytes: 253, must: 'be a name of letters, digits and - _ .'}

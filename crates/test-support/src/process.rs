@@ -198,6 +198,8 @@ fn with_pdeathsig(command: &Command) -> Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"REDLEADER_")) {
         wrapped.env_remove(name);
     }
+    // Outside a pod, redleader would otherwise find the developer's own cluster.
+    wrapped.env("KUBECONFIG", "/dev/null");
     for (name, value) in command.get_envs() {
         match value {
             Some(value) => wrapped.env(name, value),
