@@ -1,0 +1,144 @@
+//! The clients in `tests/apps` for continuous load, and single requests that a test controls.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use test_support::{HttpConnection, Process, Response, eventually};
+
+use crate::journal::{Execution, wait_for_end, wait_for_start, wall_micros};
+use crate::pod::Pod;
+use crate::programs::program;
+
+/// Longer than the clients' own timeout, so that a request that hangs is reported as failed.
+const TIMEOUT: Duration = Duration::from_secs(45);
+
+/// A client's report of one request.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The client and its kind of connection, such as `go.kept.1`.
+    pub caller: String,
+    pub sent: u64,
+    pub boot_ms: u64,
+    /// The status, or 0 without a response.
+    pub status: u16,
+    pub error: String,
+}
+
+impl Outcome {
+    pub fn is_ok(&self) -> bool {
+        self.status == 200 && self.error.is_empty()
+    }
+}
+
+/// Running clients.
+pub struct Load(Vec<Process>);
+
+impl Load {
+    /// Starts clients whose requests take up to `longest` milliseconds, and waits for their first responses.
+    pub fn start(clients: &[&str], address: &str, longest: u64) -> Self {
+        let start = |file: &&str| {
+            let mut command = program(file);
+            command.args([format!("http://{address}"), longest.to_string()]);
+            Process::start(file, command)
+        };
+        let load = Self(clients.iter().map(start).collect());
+        eventually("every client reports", TIMEOUT, || load.0.iter().all(|it| !it.stdout().is_empty()).then_some(()));
+        load.wait_for_success();
+        load
+    }
+
+    /// Waits until every caller has succeeded with a request that it sent after this call.
+    fn wait_for_success(&self) {
+        let now = wall_micros();
+        eventually("every caller succeeds", TIMEOUT, || {
+            let mut callers = BTreeMap::<String, bool>::new();
+            for outcome in self.outcomes() {
+                *callers.entry(outcome.caller.clone()).or_default() |= outcome.is_ok() && outcome.sent > now;
+            }
+            callers.values().all(|has_succeeded| *has_succeeded).then_some(())
+        });
+    }
+
+    pub fn finish(self) -> Vec<Outcome> {
+        self.wait_for_success();
+        self.outcomes()
+    }
+
+    fn outcomes(&self) -> Vec<Outcome> {
+        let parse = |line: test_support::Line| {
+            let [id, status, error] = line.text.splitn(3, ' ').collect::<Vec<_>>()[..] else { panic!("{line:?}") };
+            let id = id.rsplit("id=").next().unwrap();
+            let [caller, _, sent] = id.split('-').collect::<Vec<_>>()[..] else { panic!("{line:?}") };
+            let (sent, status) = (sent.parse().unwrap(), status.parse().unwrap());
+            Outcome { caller: caller.to_owned(), sent, boot_ms: line.boot_ms, status, error: error.to_owned() }
+        };
+        self.0.iter().flat_map(Process::stdout).map(parse).collect()
+    }
+}
+
+/// One POST request. Dropping it closes its connection.
+pub struct Post {
+    pub id: String,
+    size: usize,
+    connection: HttpConnection,
+}
+
+impl Post {
+    /// Sends a small request that the app answers at once.
+    pub fn send(pod: &Pod) -> Self {
+        Self::send_on(connect(pod), 0, 10)
+    }
+
+    /// Sends a request for `ms` milliseconds of work. Its body has to fit into the socket buffers.
+    pub fn send_on(connection: HttpConnection, ms: u64, size: usize) -> Self {
+        let mut post = Self::head(connection, ms, size);
+        post.send_body();
+        post
+    }
+
+    /// Begins a request that stays in flight in this pod's app until `ms` milliseconds after [`Self::send_body`].
+    pub fn begin(through: &Pod, leader: &Pod, ms: u64) -> Self {
+        let post = Self::head(connect(through), ms, 10);
+        wait_for_start(leader, &post.id);
+        post
+    }
+
+    fn head(mut connection: HttpConnection, ms: u64, size: usize) -> Self {
+        let id = format!("test-{}", wall_micros());
+        let head = format!("POST /?ms={ms}&id={id} HTTP/1.1\r\nHost: app\r\nContent-Length: {size}\r\n\r\n");
+        connection.send(head.as_bytes()).unwrap();
+        Self { id, size, connection }
+    }
+
+    pub fn send_body(&mut self) {
+        self.connection.send(&vec![b'x'; self.size]).unwrap();
+    }
+
+    #[track_caller]
+    pub fn response(&mut self) -> Response {
+        self.connection.read_response(false).expect("the request gets a response")
+    }
+
+    /// Asserts that the app of this pod has answered, and has received the whole body.
+    #[track_caller]
+    pub fn assert_served_by(&mut self, pod: &Pod) -> Execution {
+        let response = self.response();
+        assert_eq!((response.status, &response.body), (200, &format!("{} {}", self.id, self.size)), "{response:?}");
+        wait_for_end(pod, &self.id)
+    }
+
+    pub fn into_connection(self) -> HttpConnection {
+        self.connection
+    }
+}
+
+pub fn connect(pod: &Pod) -> HttpConnection {
+    eventually("the proxy listens", TIMEOUT, || HttpConnection::connect(&pod.address(), TIMEOUT).ok())
+}
+
+/// Returns a connection on which the leader has served a request.
+pub fn kept_connection(leader: &Pod) -> HttpConnection {
+    let mut post = Post::send(leader);
+    post.assert_served_by(leader);
+    post.into_connection()
+}

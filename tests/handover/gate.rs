@@ -1,0 +1,115 @@
+//! The gate admits requests only while the replica leads, and the release waits for them.
+
+use std::process::Command;
+use std::time::Duration;
+
+use test_support::{Process, SOON, assert_safe, boot_ms, eventually, stays_true};
+
+use crate::callers::{Post, connect, kept_connection};
+use crate::journal::{Journal, wait_for_end, wait_for_start, wall_of};
+use crate::pod::{NODE_JS, Template};
+
+#[test]
+#[ignore = "needs Go: make test"]
+fn the_release_waits_for_local_and_forwarded_requests() {
+    for is_forwarded in [false, true] {
+        let (_nodes, [a, b]) = Template::DEFAULT.pair();
+        let mut slow = Post::begin(if is_forwarded { &b } else { &a }, &a, 0);
+        a.resign();
+        let mut next = Post::send(&b);
+        let ttl = Duration::from_millis(a.template.ttl);
+        // The request outlasts the limit for streams and the TTL, so the leader has to keep extending.
+        stays_true("the successor waits", ttl, || b.sidecar.logged("elected").is_empty());
+        slow.send_body();
+        slow.assert_served_by(&a);
+        next.assert_served_by(&b);
+        Journal::check_no_overlap([&a, &b]);
+    }
+}
+
+#[test]
+#[ignore = "needs Node.js: make test"]
+fn a_request_counts_after_its_client_has_gone() {
+    for is_forwarded in [false, true] {
+        let (_nodes, [a, b]) = Template { app: NODE_JS, ..Template::DEFAULT }.pair();
+        let abandoned = Post::send_on(connect(if is_forwarded { &b } else { &a }), 2000, 10);
+        let id = wait_for_start(&a, &abandoned.id).id;
+        drop(abandoned);
+        a.resign();
+        Post::send(&b).assert_served_by(&b);
+        let ended = wait_for_end(&a, &id).end;
+        Journal::check_no_overlap([&a, &b]);
+        assert!(wall_of(a.sidecar.logged("stepping down")[0].at()) < ended, "the step-down came too late for the test");
+    }
+}
+
+#[test]
+#[ignore = "needs Node.js: make test"]
+fn a_stream_stays_open_while_the_app_owes_an_answer() {
+    let (_nodes, [a, b]) = Template { app: NODE_JS, protocol: Some("tcp"), ..Template::DEFAULT }.pair();
+    let mut idle = kept_connection(&a);
+    let mut owed = Post::begin(&a, &a, 200);
+    a.resign();
+    let mut next = Post::send(&b);
+    owed.send_body();
+    owed.assert_served_by(&a);
+    next.assert_served_by(&b);
+    assert!(idle.get("/").is_err(), "a connection to the former leader's app is still open");
+    // A `tcp` port sets no token, so only the times can show an overlap.
+    let journal = Journal::read([&a, &b]);
+    assert_safe!(journal.overlapping().is_empty(), "{:?}", journal.overlapping());
+}
+
+#[test]
+#[ignore = "needs Go: make test"]
+fn a_request_is_cut_after_the_stop_timeout() {
+    let (_nodes, [a, b]) = Template { args: &["--stop-timeout", "1500ms"], ..Template::DEFAULT }.pair();
+    let mut endless = Post::send_on(connect(&a), 600_000, 10);
+    wait_for_start(&a, &endless.id);
+    a.resign();
+    Post::send(&b).assert_served_by(&b);
+    let response = endless.response();
+    assert_eq!((response.status, response.header("redleader-error")), (502, Some("connection-lost")));
+    assert_eq!(a.sidecar.wait_for_message("connections cut", 1, SOON).number("count"), Some(1));
+    let waited = b.sidecar.wait_elected(1, SOON).at() - a.sidecar.logged("stepping down")[0].at();
+    assert!(waited >= 1400, "the request had only {waited} ms");
+}
+
+#[test]
+#[ignore = "needs root: make test"]
+fn a_hung_election_admits_nothing_after_its_deadline_with_strace_as_root() {
+    let (_nodes, [a, b]) = Template { args: &["--stop-timeout", "1s"], ..Template::DEFAULT }.pair();
+    let kept = kept_connection(&a);
+    // The standby keeps calling the hung replica, because it never becomes the holder itself.
+    b.command(&["drain"]);
+    let _tracer = hang_election(a.sidecar.pid());
+    let deadline = a.sidecar.valid_until();
+    eventually("the deadline passes", SOON, || (boot_ms() > deadline).then_some(()));
+    for mut late in [Post::send_on(kept, 0, 10), Post::send(&a), Post::send(&b)] {
+        let response = late.response();
+        let is_admitted = response.status == 200 || Journal::read([&a]).contains(&late.id);
+        assert_safe!(!is_admitted, "a request reached the app after the deadline: {response:?}");
+        assert_eq!(response.status, 503);
+    }
+}
+
+/// Stops only the election's thread, when it next waits for events, so that the proxy's thread keeps running.
+fn hang_election(pid: u32) -> Process {
+    let read = |thread: &std::path::Path, file| std::fs::read_to_string(thread.join(file)).unwrap_or_default();
+    let mut threads = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap().map(|thread| thread.unwrap().path());
+    let thread = threads.find(|thread| read(thread, "comm") == "elections\n").expect("the thread exists");
+    let mut command = Command::new("strace");
+    command.args([
+        "-q",
+        "-o",
+        "/dev/null",
+        "-e",
+        "trace=/^epoll_p?wait",
+        "-e",
+        "inject=/^epoll_p?wait:delay_enter=60s",
+    ]);
+    command.arg("-p").arg(thread.file_name().unwrap());
+    let tracer = Process::start("strace", command);
+    eventually("the tracer holds the thread", SOON, || read(&thread, "status").contains("tracing stop").then_some(()));
+    tracer
+}

@@ -1,0 +1,153 @@
+//! The requests in the apps' logs, and the checker for their mutual exclusion.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use test_support::{Checker, Line, Process, Replica, SOON, assert_safe, boot_micros, eventually};
+
+use crate::pod::Pod;
+
+/// The time after a step-down at which the proxy closes a stream, in milliseconds.
+const STREAM_LIMIT: u64 = 1000;
+
+/// Returns the microseconds on the wall clock, which is the only clock that all languages in `tests/apps` share.
+#[expect(clippy::disallowed_methods, reason = "the apps log this clock")]
+pub fn wall_micros() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_micros().try_into().unwrap()
+}
+
+/// Converts a time in a replica's log. The result is never too early.
+pub fn wall_of(boot_ms: u64) -> u64 {
+    let now = boot_micros();
+    wall_micros() - now + (boot_ms + 1) * 1000
+}
+
+/// One execution of a request by an app. Times are microseconds on the wall clock.
+#[derive(Clone, Debug)]
+pub struct Execution {
+    pub id: String,
+    pub pod: String,
+    /// The header `Redleader-Token`, or 0.
+    pub token: u64,
+    pub sent: u64,
+    pub start: u64,
+    /// Equal to `start` while the request runs, or if the app was killed.
+    pub end: u64,
+}
+
+/// Returns the app's output, which a process wrapper passes on as its own.
+fn log(pod: &Pod) -> impl Iterator<Item = Line> {
+    pod.apps.iter().chain([pod.sidecar.process()]).flat_map(Process::stdout)
+}
+
+/// Parses the log of a pod's app.
+pub fn executions(pod: &Pod) -> Vec<Execution> {
+    let mut all: Vec<Execution> = Vec::new();
+    for line in log(pod) {
+        let [event, id, token, at] = line.text.split(' ').collect::<Vec<_>>()[..] else { panic!("{line:?}") };
+        let (token, at) = (token.parse().unwrap(), at.parse().unwrap());
+        if event == "start" {
+            let (sent, pod) = (id.rsplit('-').next().unwrap().parse().unwrap(), pod.sidecar.identity().to_owned());
+            all.push(Execution { id: id.to_owned(), pod, token, sent, start: at, end: at });
+        } else {
+            all.iter_mut().rfind(|execution| execution.id == id).unwrap().end = at;
+        }
+    }
+    all
+}
+
+/// Waits until the app of this pod has begun a request.
+#[track_caller]
+pub fn wait_for_start(pod: &Pod, id: &str) -> Execution {
+    let what = format!("the app of {} begins {id}", pod.sidecar.identity());
+    eventually(&what, SOON, || executions(pod).into_iter().find(|execution| execution.id == id))
+}
+
+/// Waits until the app of this pod has finished a request.
+#[track_caller]
+pub fn wait_for_end(pod: &Pod, id: &str) -> Execution {
+    let (what, prefix) = (format!("the app of {} finishes {id}", pod.sidecar.identity()), format!("end {id} "));
+    eventually(&what, SOON, || log(pod).find(|line| line.text.starts_with(&prefix)));
+    wait_for_start(pod, id)
+}
+
+/// The executions of all pods, in the order of their start.
+pub struct Journal(pub Vec<Execution>);
+
+impl Journal {
+    pub fn read<'a>(pods: impl IntoIterator<Item = &'a Pod>) -> Self {
+        let mut all: Vec<_> = pods.into_iter().flat_map(executions).collect();
+        all.sort_by_key(|execution| execution.start);
+        Self(all)
+    }
+
+    /// Reads the logs, and asserts the guarantees that hold under every fault, and on a stalled host.
+    #[track_caller]
+    pub fn check<'a>(pods: impl IntoIterator<Item = &'a Pod> + Clone) -> Self {
+        let journal = Self::read(pods.clone());
+        let sidecars = |pod: &'a Pod| pod.former_sidecars.iter().chain([&pod.sidecar]);
+        Checker::check_replicas(pods.clone().into_iter().flat_map(sidecars));
+        assert_safe!(journal.duplicated().is_empty(), "executed twice: {:?}", journal.duplicated());
+        for pod in pods {
+            sidecars(pod).for_each(|sidecar| journal.check_leaderships(sidecar, pod.template.grace));
+            let tokens: Vec<_> =
+                sidecars(pod).flat_map(|sidecar| sidecar.track().terms).map(|term| term.token).collect();
+            for execution in journal.0.iter().filter(|execution| execution.pod == pod.sidecar.identity()) {
+                assert!(tokens.contains(&execution.token), "{execution:?} has none of its pod's tokens {tokens:?}");
+            }
+        }
+        journal
+    }
+
+    /// Like [`Self::check`], for a test without faults, in which long requests do not overlap either.
+    #[track_caller]
+    pub fn check_no_overlap<'a>(pods: impl IntoIterator<Item = &'a Pod> + Clone) -> Self {
+        let journal = Self::check(pods);
+        assert!(journal.overlapping().is_empty(), "overlaps after a lost lock: {:?}", journal.overlapping());
+        journal
+    }
+
+    /// Measures from the time of sending, because a stall can delay a request between its admission and the app.
+    #[track_caller]
+    fn check_leaderships(&self, sidecar: &Replica, grace: u64) {
+        let step_downs = sidecar.logged("stepping down");
+        for term in sidecar.track().terms {
+            let ended = term.end.map_or(u64::MAX, wall_of);
+            let next = self.0.iter().find(|next| next.token > term.token && next.pod != sidecar.identity());
+            // Until this time, only a release can let another replica lead, and the release waits for all requests.
+            let step_down = step_downs.iter().find(|line| line.number("token") == Some(term.token));
+            let protected = step_down.map(|line| line.at() + line.number("valid_for_ms").unwrap().min(STREAM_LIMIT));
+            for own in self.0.iter().filter(|execution| execution.token == term.token) {
+                assert_safe!(own.sent <= ended, "admitted after its leadership ended at {ended}: {own:?}");
+                let Some(next) = next.filter(|next| next.start < own.end) else { continue };
+                let is_short = own.end.saturating_sub(own.sent) < grace * 1000;
+                assert_safe!(!is_short, "shorter than the grace, {own:?} overlaps {next:?}");
+                let is_early = own.start <= next.start && protected.is_some_and(|until| next.start < wall_of(until));
+                assert_safe!(!is_early, "the release did not wait for {own:?}, which overlaps {next:?}");
+            }
+        }
+    }
+
+    pub fn duplicated(&self) -> Vec<&Execution> {
+        let mut seen = BTreeSet::new();
+        self.0.iter().filter(|execution| !seen.insert(&execution.id)).collect()
+    }
+
+    /// Returns the requests that began while the app of another pod was working.
+    pub fn overlapping(&self) -> Vec<&Execution> {
+        let mut busy_until = BTreeMap::<&str, u64>::new();
+        let mut overlapping = Vec::new();
+        for execution in &self.0 {
+            if busy_until.iter().any(|(pod, until)| *pod != execution.pod && execution.start < *until) {
+                overlapping.push(execution);
+            }
+            let until = busy_until.entry(&execution.pod).or_default();
+            *until = execution.end.max(*until);
+        }
+        overlapping
+    }
+
+    pub fn contains(&self, id: &str) -> bool {
+        self.0.iter().any(|execution| execution.id == id)
+    }
+}

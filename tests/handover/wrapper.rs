@@ -1,0 +1,81 @@
+//! The proxy together with the process wrapper and hooks.
+
+use rustix::process::{Pid, Signal, kill_process};
+use test_support::{Line, SOON, Servers, eventually};
+
+use crate::callers::Post;
+use crate::journal::Journal;
+use crate::pod::{Pod, Template};
+
+fn wrappers(template: Template) -> (Servers, [Pod; 2]) {
+    let nodes = Servers::start(3);
+    let leader = template.start_wrapper("a", &nodes.urls());
+    leader.sidecar.wait_elected(1, SOON);
+    let standby = template.start_wrapper("b", &nodes.urls());
+    standby.wait_for_holder(&leader);
+    (nodes, [leader, standby])
+}
+
+/// The child exits at once on its stop signal, so the request in flight succeeds only if the gate drains first.
+#[test]
+#[ignore = "needs Go: make test"]
+fn the_child_stops_after_its_requests_and_the_next_ones_wait_for_the_new_child() {
+    let (_nodes, [a, b]) = wrappers(Template::DEFAULT);
+    for (former, next, is_exiting) in [(&a, &b, false), (&b, &a, true)] {
+        let mut slow = Post::begin(former, former, 300);
+        if is_exiting {
+            next.command(&["drain", "--undo"]);
+            former.sidecar.term();
+            former.sidecar.wait_for_message("stepping down", 1, SOON);
+        } else {
+            former.resign();
+        }
+        let mut held = Post::send(next);
+        next.wait_until_held(1);
+        slow.send_body();
+        slow.assert_served_by(former);
+        held.assert_served_by(next);
+    }
+    b.sidecar.wait_exit(SOON);
+    Journal::check_no_overlap([&a, &b]);
+}
+
+#[test]
+#[ignore = "needs Go: make test"]
+fn requests_wait_for_a_restarted_child() {
+    let (_nodes, [a, b]) = wrappers(Template { args: &["--on-exit", "restart"], ..Template::DEFAULT });
+    let mut lost = Post::begin(&a, &a, 600_000);
+    lost.send_body();
+    let child = a.sidecar.wait_for_message("program started", 1, SOON).number("pid").unwrap();
+    kill_process(Pid::from_raw(child.try_into().unwrap()).unwrap(), Signal::KILL).unwrap();
+    assert_eq!(lost.response().header("redleader-error"), Some("connection-lost"));
+    for mut post in [&a, &b].map(Post::send) {
+        post.assert_served_by(&a);
+    }
+    assert_eq!(a.sidecar.logged("elected").len(), 1);
+    Journal::check_no_overlap([&a, &b]);
+}
+
+/// The app of a sidecar listens all the time, so only the gate can order its requests between the hooks.
+#[test]
+#[ignore = "needs Go: make test"]
+fn requests_run_between_the_two_hooks() {
+    const HOOKS: &[&str] = &[
+        "--on-elected=sh -c 'sleep 0.3; date +elected=%s%6N >&2'",
+        "--on-stepped-down=sh -c 'date +stepped-down=%s%6N >&2'",
+        "--hook-timeout=1s",
+    ];
+    let time_of = |pod: &Pod, hook: &str| -> u64 {
+        let parse = |line: Line| line.text.strip_prefix(hook)?.parse().ok();
+        eventually(hook, SOON, || pod.sidecar.process().stderr().into_iter().find_map(parse))
+    };
+    let (_nodes, [a, b]) = Template { ttl: 5000, grace: 2000, args: HOOKS, ..Template::DEFAULT }.pair();
+    let mut slow = Post::begin(&a, &a, 300);
+    a.resign();
+    let mut held = Post::send(&b);
+    slow.send_body();
+    let (last, first) = (slow.assert_served_by(&a), held.assert_served_by(&b));
+    assert!(last.end <= time_of(&a, "stepped-down="), "--on-stepped-down ran during {last:?}");
+    assert!(time_of(&b, "elected=") <= first.start, "{first:?} began during --on-elected");
+    Journal::check_no_overlap([&a, &b]);
+}
