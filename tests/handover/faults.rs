@@ -57,11 +57,13 @@ fn measure(name: &str, fault: fn(&mut World)) -> Vec<Outcome> {
         let mut world = World::start(Template { protocol, ttl, grace, ..Template::DEFAULT });
         let service = Service::start(world.pods());
         let load = Load::start(&["client.go"], &service.address(), 100);
+        let_time_pass("the callers drift apart, and send large bodies", Duration::from_secs(1));
         fault(&mut world);
         let outcomes = load.finish();
         let journal = if protocol.is_some() { Journal::check(world.pods()) } else { Journal::read(world.pods()) };
         let (total, kept, new) = (outcomes.len(), pause(&outcomes, "kept"), pause(&outcomes, "new"));
         let failed: Vec<_> = outcomes.into_iter().filter(|outcome| !outcome.is_ok()).collect();
+        println!("the first failures: {:#?}", &failed[..failed.len().min(CALLERS)]);
         let text = format!(
             "{} of {total} requests failed, {} overlapped; longest pause {kept} ms on kept connections, {new} ms on \
              new ones; ttl {ttl} ms, grace {grace} ms, a stand-in Service with a lag of {LAG} ms",

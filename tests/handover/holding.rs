@@ -8,7 +8,7 @@ use test_support::{
 
 use crate::callers::{Post, connect, kept_connection};
 use crate::journal::Journal;
-use crate::pod::{LOCK, Template};
+use crate::pod::{Template, lock};
 
 #[test]
 #[ignore = "needs Go: make test"]
@@ -118,7 +118,7 @@ fn resign_to_moves_the_requests_to_the_named_replica() {
     // Without the reservation, its priority would make it lose.
     let c = Template { args: &["--priority", "low"], ..Template::DEFAULT }.start("c", &nodes.urls());
     c.wait_for_holder(&a);
-    eventually("all replicas subscribe", SOON, || (nodes.listening(LOCK) == [3; 3]).then_some(()));
+    eventually("all replicas subscribe", SOON, || (nodes.listening(&lock()) == [3; 3]).then_some(()));
     let mut slow = Post::begin(&b, &a, 0);
     a.command(&["resign", "--to", "c"]);
     a.sidecar.wait_for_message("stepping down", 1, SOON);
@@ -136,7 +136,7 @@ fn resign_to_moves_the_requests_to_the_named_replica() {
 fn a_replica_of_4e8cfcd_shares_an_election_with_the_proxy() {
     let (nodes, template) = (Servers::start(3), Template::DEFAULT);
     let binary = setting("REDLEADER_4E8CFCD_BIN").expect("REDLEADER_4E8CFCD_BIN is unset: use make test");
-    let old = ReplicaOptions::new(LOCK, "old", &nodes.urls()).binary(binary.into());
+    let old = ReplicaOptions::new(&lock(), "old", &nodes.urls()).binary(binary.into());
     let old = old.args(["--ttl", &format!("{}ms", template.ttl), "--node-timeout", "200ms"]).start();
     old.wait_elected(1, SOON);
     let new = template.start("new", &nodes.urls());

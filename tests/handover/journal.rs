@@ -86,15 +86,18 @@ impl Journal {
     pub fn check<'a>(pods: impl IntoIterator<Item = &'a Pod> + Clone) -> Self {
         let journal = Self::read(pods.clone());
         let sidecars = |pod: &'a Pod| pod.former_sidecars.iter().chain([&pod.sidecar]);
+        for pod in pods.clone() {
+            let own = journal.0.iter().filter(|execution| execution.pod == pod.sidecar.identity());
+            let tokens: BTreeSet<_> = own.map(|execution| execution.token).collect();
+            eventually(&format!("{} logs an election for each of {tokens:?}", pod.sidecar.identity()), SOON, || {
+                let elected = sidecars(pod).flat_map(|sidecar| sidecar.track().terms).map(|term| term.token);
+                tokens.is_subset(&elected.collect()).then_some(())
+            });
+        }
         Checker::check_replicas(pods.clone().into_iter().flat_map(sidecars));
         assert_safe!(journal.duplicated().is_empty(), "executed twice: {:?}", journal.duplicated());
         for pod in pods {
             sidecars(pod).for_each(|sidecar| journal.check_leaderships(sidecar, pod.template.grace));
-            let tokens: Vec<_> =
-                sidecars(pod).flat_map(|sidecar| sidecar.track().terms).map(|term| term.token).collect();
-            for execution in journal.0.iter().filter(|execution| execution.pod == pod.sidecar.identity()) {
-                assert!(tokens.contains(&execution.token), "{execution:?} has none of its pod's tokens {tokens:?}");
-            }
         }
         journal
     }

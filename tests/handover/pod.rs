@@ -9,10 +9,14 @@ use test_support::{HttpConnection, Port, Process, Replica, ReplicaOptions, SOON,
 
 use crate::programs::program;
 
-pub const LOCK: &str = "job";
 pub const GO: &str = "server.go";
 /// Node.js drops a half-closed connection and works on, which shows mistakes that Go hides.
 pub const NODE_JS: &str = "server.mjs";
+
+/// Returns a lock name for this test process, because replicas with one lock and identity share an instance lock.
+pub fn lock() -> String {
+    format!("job-{}", std::process::id())
+}
 
 /// The settings that the pods of a test share.
 #[derive(Clone, Copy)]
@@ -57,7 +61,7 @@ impl Template {
 
     fn options(self, identity: &str, nodes: &[String]) -> (ReplicaOptions, Ports) {
         let ports = Ports { app: Port::claim(), proxy: Port::claim(), peer: Port::claim() };
-        let mut options = ReplicaOptions::new(LOCK, identity, nodes)
+        let mut options = ReplicaOptions::new(&lock(), identity, nodes)
             .port(&Arc::new(Port::claim()))
             .args(["--ttl", &format!("{}ms", self.ttl), "--grace", &format!("{}ms", self.grace)])
             .args(["--node-timeout", &format!("{}ms", (self.ttl / 10).min(400))])
