@@ -3,7 +3,8 @@
 use std::process::Command;
 use std::time::Duration;
 
-use test_support::{Process, SOON, assert_safe, boot_ms, eventually, stays_true};
+use test_support::wait::within;
+use test_support::{Process, SOON, assert_safe, boot_ms, eventually};
 
 use crate::callers::{Post, connect, kept_connection};
 use crate::journal::{Journal, wait_for_end, wait_for_start, wall_of};
@@ -19,7 +20,12 @@ fn the_release_waits_for_local_and_forwarded_requests() {
         let mut next = Post::send(&b);
         let ttl = Duration::from_millis(a.template.ttl);
         // The request outlasts the limit for streams and the TTL, so the leader has to keep extending.
-        stays_true("the successor waits", ttl, || b.sidecar.logged("elected").is_empty());
+        if let Some(elected) = within(ttl, || b.sidecar.logged("elected").pop()) {
+            let step_down = &a.sidecar.logged("stepping down")[0];
+            let deadline = step_down.at() + step_down.number("valid_for_ms").unwrap();
+            assert_safe!(elected.at() >= deadline, "the lock was released during a request");
+            panic!("the leader lost its lock during the step-down");
+        }
         slow.send_body();
         slow.assert_served_by(&a);
         next.assert_served_by(&b);
