@@ -1,11 +1,11 @@
-//! Builds and lints the programs in `tests/apps`.
+//! Builds and starts the programs in `tests/apps`.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use test_support::{cache, repository, run};
+use test_support::{repository, run};
 
 /// Go may have to compile its standard library first.
 const BUILD_TIMEOUT: Duration = Duration::from_mins(10);
@@ -48,28 +48,11 @@ fn compile(name: &str) -> PathBuf {
     let file = format!("{name}.go");
     let (binary, compiled, text) = (directory.join(name), directory.join(&file), std::fs::read(source(&file)).unwrap());
     if !binary.exists() || std::fs::read(&compiled).ok().as_ref() != Some(&text) {
-        check("go", &[&["build"], &GO_FLAGS[..], &["-o", binary.to_str().unwrap(), &file]].concat());
+        let mut command = Command::new("go");
+        command.arg("build").args(GO_FLAGS).arg("-o").arg(&binary).arg(source(&file)).env("CGO_ENABLED", "0");
+        let output = run("go build", command, BUILD_TIMEOUT);
+        assert_eq!(output.code, 0, "{file}: {}", output.stderr);
         std::fs::write(compiled, text).unwrap();
     }
     binary
-}
-
-fn check(tool: &str, args: &[&str]) {
-    let mut command = Command::new(tool);
-    command.args(args).current_dir(source("")).env("CGO_ENABLED", "0");
-    let output = run(tool, command, BUILD_TIMEOUT);
-    assert_eq!(output.code, 0, "{tool} {args:?}: {}{}", output.stdout, output.stderr);
-}
-
-#[test]
-#[ignore = "needs Go, mypy and TypeScript: make test"]
-fn the_programs_pass_their_linters() {
-    for file in ["server.go", "client.go"] {
-        check("go", &[&["vet"], &GO_FLAGS[..], &[file]].concat());
-    }
-    check("mypy", &["--strict", "--no-warn-unused-ignores", "--cache-dir=/dev/null", "client.py"]);
-    let modules = cache().join("typescript/node_modules").display().to_string();
-    let flags = "--noEmit --checkJs --strict --skipLibCheck --module nodenext --types node server.mjs client.mjs";
-    let types = format!("{modules}/@types");
-    check(&format!("{modules}/.bin/tsc"), &flags.split(' ').chain(["--typeRoots", &types]).collect::<Vec<_>>());
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use test_support::{SOON, eventually, figure, percentile, scale};
+use test_support::{LogLine, SOON, eventually, figure, percentile, scale};
 
 use crate::callers::Load;
 use crate::journal::{Journal, wall_of};
@@ -55,9 +55,11 @@ fn hand_over_repeatedly(language: &str, app: &'static str) {
     let pauses = pauses(&pods, &journal);
     assert!(pauses.len() >= count, "only {} handovers had requests on both sides", pauses.len());
     let [p50, p99, max] = [50, 99, 100].map(|p| percentile(&pauses, p).unwrap());
+    let resumption = percentile(&resumptions(&pods, &journal), 50).unwrap();
     let text = format!(
         "0 of {} requests failed, were duplicated or overlapped; pause after the last request in flight: \
-         p50 {p50:.0} ms, p99 {p99:.0} ms, at most {max:.0} ms",
+         p50 {p50:.0} ms, p99 {p99:.0} ms, at most {max:.0} ms; from the election to the first request: \
+         p50 {resumption:.0} ms",
         outcomes.len()
     );
     figure(&format!("proxy, {count} handovers, {language} app"), &text);
@@ -77,11 +79,20 @@ fn wait_for_successor(pods: &[Arc<Pod>], token: u64) -> (Arc<Pod>, u64) {
 /// Returns the milliseconds from each step-down, or from the end of its last request in flight, to the start of the
 /// successor's first request.
 fn pauses(pods: &[Arc<Pod>], journal: &Journal) -> Vec<f64> {
-    let pause = |line: test_support::LogLine| {
+    let pause = |line: LogLine| {
         let token = line.number("token")?;
         let drained = journal.0.iter().filter(|it| it.token == token).map(|it| it.end).max()?;
         let resumed = journal.0.iter().find(|it| it.token > token)?.start;
         Some(resumed.saturating_sub(drained.max(wall_of(line.at() - 1))) as f64 / 1000.0)
     };
     pods.iter().flat_map(|pod| pod.sidecar.logged("stepping down")).filter_map(pause).collect()
+}
+
+/// Returns the milliseconds from each election to the start of the new leader's first request.
+fn resumptions(pods: &[Arc<Pod>], journal: &Journal) -> Vec<f64> {
+    let delay = |line: LogLine| {
+        let first = journal.0.iter().find(|it| Some(it.token) == line.number("token"))?;
+        Some(first.start.saturating_sub(wall_of(line.at() - 1)) as f64 / 1000.0)
+    };
+    pods.iter().flat_map(|pod| pod.sidecar.logged("elected")).filter_map(delay).collect()
 }
