@@ -1,0 +1,184 @@
+//! Memory, the connection limit and the open file limit. Load on the proxy must cost no extend and no probe.
+
+use std::io::Write as _;
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+
+use test_support::{
+    Process, Replica, ReplicaOptions, SOON, Servers, TempDir, binary, boot_ms, figure, run, stays_true,
+};
+
+use crate::apps::{App, go, wait_for_line};
+use crate::connection::{Connection, ask, request};
+use crate::pods::{LOCK, Pair, Pod, options};
+
+/// The documented memory limit for 10,000 connections, in KiB.
+const MEMORY_LIMIT: u64 = 256 * 1024;
+/// The length of the Go app's `block`.
+const BLOCK: usize = 65_521;
+
+/// Returns a field of `/proc/PID/status`, in KiB.
+fn memory(replica: &Replica, field: &str) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", replica.pid())).unwrap();
+    status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().nth(1)?.parse().ok()).unwrap()
+}
+
+/// Returns the kernel memory of the buffers of the proxy's sockets in KiB. A cgroup's memory limit includes it.
+fn socket_memory(pod: &Pod) -> u64 {
+    let mut command = Command::new("ss");
+    command.args(["-tmnH", &format!("src {} or dst {}", pod.address(), pod.app.address())]);
+    let output = run("ss", command, SOON);
+    assert_eq!(output.code, 0, "{}", output.stderr);
+    // These fields are the received, the queued and the preallocated bytes.
+    let bytes = |field: &str| field.strip_prefix(['r', 'w', 'f'])?.parse::<u64>().ok();
+    output.stdout.split(['(', ',']).filter_map(bytes).sum::<u64>() / 1024
+}
+
+#[test]
+fn a_gigabyte_passes_a_standby_each_way_in_constant_memory() {
+    let pair = Pair::start("http", App::http);
+    let block: Vec<u8> = (0..=250).cycle().take(BLOCK).collect();
+    let transfer = |blocks: usize| {
+        let mut upload = Connection::open(&pair.b.address());
+        upload.send(request("POST /upload", &format!("Content-Length: {}\r\n", blocks * BLOCK)));
+        (0..blocks).for_each(|_| upload.socket().write_all(&block).unwrap());
+        assert_eq!(upload.response().unwrap().text(), blocks.to_string());
+
+        let mut download = Connection::open(&pair.b.address());
+        download.send(request(&format!("GET /download/{blocks}"), "")).head().unwrap();
+        let (mut count, mut unchecked) = (0, Vec::new());
+        while let Some(chunk) = download.chunk().unwrap() {
+            unchecked.extend_from_slice(&chunk);
+            while unchecked.len() >= BLOCK {
+                assert!(unchecked[..BLOCK] == block, "block {count} differs");
+                unchecked.drain(..BLOCK);
+                count += 1;
+            }
+        }
+        assert_eq!((count, unchecked.len()), (blocks, 0));
+        [&pair.a, &pair.b].map(|pod| memory(&pod.replica, "VmHWM"))
+    };
+    let before = transfer(16);
+    let after = transfer((1_usize << 30).div_ceil(BLOCK));
+    let [leader, standby] = [0, 1].map(|at| after[at].saturating_sub(before[at]));
+    let text =
+        format!("peak RSS exceeds that for 1 MiB by {leader} KiB on the leader and {standby} KiB on the standby");
+    figure("1 GiB each way through the proxy", &text);
+    assert!(leader.max(standby) < 8 * 1024, "{text}");
+}
+
+/// Runs `load` while it probes the leader, and asserts that no probe and no extend failed. Returns the latency of the
+/// slowest probe in milliseconds.
+fn undisturbed(leader: &Replica, load: impl FnOnce()) -> u64 {
+    let failed_extends =
+        || ["no-quorum", "lost"].map(|label| leader.metric("extend_attempts_total", &[("outcome", label)]));
+    let before = failed_extends();
+    let slowest = std::thread::scope(|scope| {
+        let (running, finished) = channel::<()>();
+        let prober = scope.spawn(move || {
+            let mut slowest = 0;
+            while finished.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
+                for path in ["/livez", "/readyz"] {
+                    let began = boot_ms();
+                    assert_eq!(leader.get(path).unwrap().status, 200, "{path}");
+                    slowest = slowest.max(boot_ms() - began);
+                }
+            }
+            slowest
+        });
+        load();
+        drop(running);
+        prober.join().unwrap()
+    });
+    assert_eq!((failed_extends(), leader.logged("stepped down").len()), (before, 0));
+    slowest
+}
+
+/// Opens connections that each request `path`, and stop reading after `bytes` of the body.
+fn crowd(pod: &Pod, count: u64, path: &str, bytes: usize) -> Process {
+    let process = go(&["crowd", &pod.address(), &count.to_string(), path, &bytes.to_string()]);
+    wait_for_line(&process, "open");
+    process
+}
+
+#[test]
+fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_probe() {
+    let nodes = Servers::start(3);
+    let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()), "http", App::http("a"));
+    pod.token();
+    ask(&pod.address(), &request("GET /", ""));
+    let used = || [memory(&pod.replica, "VmRSS"), socket_memory(&pod)];
+    let slowest = undisturbed(&pod.replica, || {
+        let mut crowds = Vec::new();
+        for (kind, count, path, bytes) in [
+            ("idle connection", 8_000, "/status/200", 4),
+            ("event stream", 1_000, "/events", 1),
+            ("slow reader", 1_000, "/download/1000000", BLOCK),
+        ] {
+            let before = used();
+            crowds.push(crowd(&pod, count, path, bytes));
+            pod.replica.wait_for_extend(SOON);
+            let after = used();
+            let [rss, kernel] = [0, 1].map(|at| after[at].saturating_sub(before[at]) * 1024 / count);
+            figure("proxy memory", &format!("{rss} bytes of RSS and {kernel} of socket buffers per {kind}"));
+        }
+        pod.wait_for_metric("proxy_connections", &[], 10_000);
+        pod.replica.wait_for_extend(SOON);
+        let (rss, kernel) = (memory(&pod.replica, "VmHWM"), socket_memory(&pod));
+        let text = format!("{} MiB of peak RSS and {} MiB of socket buffers", rss / 1024, kernel / 1024);
+        figure("proxy memory", &format!("{text} for 10,000 connections"));
+        assert!(rss + kernel < MEMORY_LIMIT, "{text}");
+        drop(crowds);
+        pod.wait_for_metric("proxy_connections", &[], 0);
+    });
+    figure("slowest probe alongside 10,000 proxy connections", &format!("{slowest} ms"));
+    assert_eq!(ask(&pod.address(), &request("GET /", "")).status(), 200);
+}
+
+#[test]
+fn at_the_connection_limit_a_client_waits_until_another_one_leaves() {
+    let nodes = Servers::start(3);
+    let pod = Pod::start(options("a", &nodes).args(["--proxy-max-connections", "4"]), "http", App::http("a"));
+    pod.token();
+    let get = request("GET /", "");
+    let mut accepted: Vec<Connection> = (0..4).map(|_| Connection::open(&pod.address())).collect();
+    accepted.iter_mut().for_each(|connection| assert_eq!(connection.exchange(&get).unwrap().status(), 200));
+
+    let mut waiting = Connection::open(&pod.address());
+    waiting.send(request("GET /waiting", ""));
+    stays_true("the fifth connection is not accepted", Duration::from_millis(500), || {
+        let is_served = pod.app.report().iter().any(|line| line.contains("/waiting"));
+        !is_served && pod.replica.metric("proxy_connections", &[]) == 4.0
+    });
+    assert_eq!(accepted[0].exchange(&get).unwrap().status(), 200);
+    accepted.pop();
+    assert_eq!(waiting.response().unwrap().echo()["target"], "/waiting");
+}
+
+#[test]
+fn under_a_low_open_file_limit_clients_cannot_take_the_files_of_the_election() {
+    const FILES: usize = 512;
+    let (nodes, directory) = (Servers::start(3), TempDir::new());
+    let script = format!("#!/bin/sh\nexec prlimit --nofile={FILES} '{}' \"$@\"\n", binary().display());
+    directory.write("limited", &script);
+    std::fs::set_permissions(directory.join("limited"), std::fs::Permissions::from_mode(0o755)).unwrap();
+    let pod = Pod::start(options("a", &nodes).binary(directory.join("limited")), "http", App::http("a"));
+    pod.replica.wait_for_message("proxy connections limited", 1, SOON);
+    pod.token();
+    undisturbed(&pod.replica, || {
+        // A connection attempt times out once the listen backlog is full.
+        let connect = |_| TcpStream::connect_timeout(&pod.address().parse().unwrap(), Duration::from_secs(2)).ok();
+        let mut clients: Vec<Connection> = (0..FILES).map_while(connect).map(Connection::new).collect();
+        for client in &mut clients {
+            client.send(request("GET /events", ""));
+        }
+        assert_eq!(clients[0].head().unwrap().status(), 200);
+        pod.replica.wait_for_extend(SOON);
+        let open = std::fs::read_dir(format!("/proc/{}/fd", pod.replica.pid())).unwrap().count();
+        assert!(open < FILES - 64, "{open} open files");
+    });
+    assert_eq!(ask(&pod.address(), &request("GET /", "")).status(), 200);
+}

@@ -1,0 +1,21 @@
+//! Tests of the proxy's protocols, limits and settings, with the real binary, real Redis nodes and a real Go server.
+
+#![allow(
+    unreachable_pub,
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a test may panic and print, and nothing here is anyone's API"
+)]
+
+mod apps;
+mod connection;
+mod limits;
+mod malformed;
+mod peer_port;
+mod pods;
+mod reporting;
+mod requests;
+mod responses;
+mod settings;
+mod streams;

@@ -1,0 +1,84 @@
+//! Replicas with a proxy, each in front of its own app.
+
+use test_support::{Checker, Port, Replica, ReplicaOptions, SOON, Servers, eventually};
+
+use crate::apps::App;
+
+/// A lock name may contain spaces, which also separate the fields of a greeting.
+pub const LOCK: &str = "my orders";
+
+/// A replica and its app.
+pub struct Pod {
+    pub replica: Replica,
+    pub app: App,
+    port: Port,
+    pub peer: Port,
+}
+
+impl Pod {
+    pub fn start(options: ReplicaOptions, protocol: &str, app: App) -> Self {
+        let (port, peer) = (Port::claim(), Port::claim());
+        let proxy = format!("{protocol}:{}={}", port.address(), app.address());
+        let replica = options.args(["--proxy", &proxy, "--peer-address", &peer.address()]).start();
+        replica.wait_for_message("proxy listening", 1, SOON);
+        Self { replica, app, port, peer }
+    }
+
+    /// Returns the address of the proxy port.
+    pub fn address(&self) -> String {
+        self.port.address()
+    }
+
+    /// Waits for the first election of this replica, and returns its fencing token.
+    #[track_caller]
+    pub fn token(&self) -> u64 {
+        let token = self.replica.wait_elected(1, SOON).number("token").unwrap();
+        eventually("the elected replica is ready", SOON, || self.replica.leads().then_some(token))
+    }
+
+    /// Waits until a metric of the proxy has this value.
+    #[track_caller]
+    pub fn wait_for_metric(&self, name: &str, labels: &[(&str, &str)], wanted: u32) {
+        eventually(&format!("{name} {labels:?} is {wanted}"), SOON, || {
+            (self.replica.metric(name, labels) == f64::from(wanted)).then_some(())
+        });
+    }
+}
+
+/// Returns a replica's options. The stop timeout exceeds every wait of a test, so a handover that lasts that long fails.
+pub fn options(identity: &str, nodes: &Servers) -> ReplicaOptions {
+    let timers = ["--ttl", "4s", "--node-timeout", "400ms", "--stop-timeout", "2m"];
+    ReplicaOptions::new(LOCK, identity, &nodes.urls()).args(timers)
+}
+
+/// The pods `a`, which leads first, and `b`.
+pub struct Pair {
+    pub a: Pod,
+    pub b: Pod,
+    pub nodes: Servers,
+}
+
+impl Pair {
+    pub fn start(protocol: &str, app: impl Fn(&'static str) -> App) -> Self {
+        let nodes = Servers::start(3);
+        let a = Pod::start(options("a", &nodes), protocol, app("a"));
+        a.token();
+        let b = Pod::start(options("b", &nodes), protocol, app("b"));
+        b.replica.wait_for_holder(&a.replica, SOON);
+        Self { a, b, nodes }
+    }
+
+    /// Returns the two ways to the leader's app: its own proxy port, and that of the standby.
+    pub fn routes(&self) -> [String; 2] {
+        [self.a.address(), self.b.address()]
+    }
+
+    /// Hands over from `a` to `b`, and returns the new fencing token.
+    #[track_caller]
+    pub fn hand_over(&self) -> u64 {
+        assert_eq!(self.a.replica.command(&["resign", "--for", "10m"]).code, 0);
+        let token = self.b.token();
+        Checker::check_replicas([&self.a.replica, &self.b.replica]);
+        token
+    }
+}

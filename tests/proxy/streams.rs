@@ -1,0 +1,152 @@
+//! WebSocket, event streams, gRPC and other TCP protocols, on the leader, through a standby and across a handover.
+
+use std::net::{Shutdown, TcpStream};
+
+use test_support::figure;
+use tungstenite::{Message, WebSocket};
+
+use crate::apps::{App, go, lines, wait_for_line};
+use crate::connection::{Connection, is_timeout, request};
+use crate::pods::Pair;
+
+/// Starts a WebSocket server that sends its name, and then echoes each message.
+fn websocket_server(name: &'static str) -> App {
+    App::scripted(move |connection| {
+        let Ok(mut socket) = tungstenite::accept(connection.0.into_inner()) else { return };
+        let mut next = Ok(Message::text(name));
+        while let Ok(message) = next {
+            let is_data = message.is_text() || message.is_binary();
+            next = if is_data { socket.send(message).and_then(|()| socket.read()) } else { socket.read() };
+        }
+    })
+}
+
+#[track_caller]
+fn websocket(address: &str, server: &str) -> WebSocket<TcpStream> {
+    let (mut socket, _) = tungstenite::client("ws://app/chat", Connection::open(address).0.into_inner()).unwrap();
+    assert_eq!(socket.read().unwrap(), Message::text(server));
+    let large: Vec<u8> = (0..=250).cycle().take(300_000).collect();
+    for message in [Message::text("hello"), Message::binary(large)] {
+        socket.send(message.clone()).unwrap();
+        assert!(socket.read().unwrap() == message);
+    }
+    socket.send(Message::Ping("ping".into())).unwrap();
+    assert_eq!(socket.read().unwrap(), Message::Pong("ping".into()));
+    socket
+}
+
+#[test]
+fn a_websocket_works_and_ends_at_a_handover() {
+    let pair = Pair::start("http", websocket_server);
+    let sockets = pair.routes().map(|route| websocket(&route, "a"));
+    pair.hand_over();
+    for socket in sockets {
+        assert_eq!(Connection::new(socket.into_inner()).rest(), "");
+    }
+    for route in pair.routes() {
+        let mut socket = websocket(&route, "b");
+        socket.close(None).unwrap();
+        assert_eq!(socket.read().unwrap(), Message::Close(None));
+    }
+}
+
+/// Opens an event stream without an `Accept` header, and checks that its first event is not buffered.
+#[track_caller]
+fn event_stream(address: &str, token: u64) -> Connection {
+    let mut connection = Connection::open(address);
+    assert_eq!(connection.send(request("GET /events", "")).head().unwrap().status(), 200);
+    assert_eq!(connection.chunk().unwrap(), Some(format!("data: {token}\n\n").into_bytes()));
+    connection
+}
+
+#[test]
+fn an_event_stream_ends_at_a_handover_and_does_not_wait_for_the_stop_timeout() {
+    let pair = Pair::start("http", App::http);
+    let streams = pair.routes().map(|route| event_stream(&route, pair.a.token()));
+    let token = pair.hand_over();
+    for mut stream in streams {
+        let end = stream.chunk();
+        assert!(end.as_ref().map_or_else(|error| !is_timeout(error), Option::is_none), "{end:?}");
+    }
+    for route in pair.routes() {
+        event_stream(&route, token);
+    }
+}
+
+#[test]
+fn a_request_header_alone_makes_no_stream() {
+    let pair = Pair::start("http", App::http);
+    let mut requests = Vec::new();
+    for route in pair.routes() {
+        for headers in ["Accept: text/event-stream\r\n", "Connection: Upgrade\r\nUpgrade: websocket\r\n"] {
+            let mut connection = Connection::open(&route);
+            let head = connection.send(request("GET /slow", headers)).head().unwrap();
+            requests.push((connection, head));
+        }
+    }
+    pair.hand_over();
+    for (mut connection, head) in requests {
+        assert_eq!(connection.body(head).unwrap().text(), "done");
+    }
+}
+
+#[test]
+fn grpc_clients_move_to_the_new_leader() {
+    let pair = Pair::start("tcp", App::grpc);
+    let clients = pair.routes().map(|route| go(&["check", &route]));
+    for client in &clients {
+        wait_for_line(client, "check a");
+        wait_for_line(client, "watch a");
+        assert!(!lines(client).iter().any(|line| line.contains("failed")), "{:?}", lines(client));
+    }
+    pair.hand_over();
+    for (client, route) in clients.iter().zip(["on the leader", "through a standby"]) {
+        wait_for_line(client, "check b");
+        wait_for_line(client, "watch b");
+        let lines = lines(client);
+        let failures = || lines.iter().filter(|line| line.contains("failed"));
+        // gRPC's retry policies treat this code as transient.
+        assert!(failures().all(|line| line.ends_with(" Unavailable")), "{lines:?}");
+        assert!(!lines.iter().skip_while(|line| *line != "check b").any(|line| line == "check a"), "{lines:?}");
+        let failed = failures().filter(|line| line.starts_with("check")).count();
+        figure("gRPC at a handover", &format!("{failed} unary calls failed {route}, of 50 a second"));
+    }
+}
+
+/// Starts a server that speaks first, as SMTP and MySQL do. It echoes lines, and says goodbye after a half-close.
+fn greeting_server(name: &'static str) -> App {
+    App::scripted(move |mut connection| {
+        connection.send(format!("220 {name}\r\n"));
+        while let Ok(line) = connection.line() {
+            connection.send(format!("250 {line}\r\n"));
+        }
+        connection.send("221 bye\r\n");
+    })
+}
+
+#[track_caller]
+fn greeted(address: &str, server: &str) -> Connection {
+    let mut connection = Connection::open(address);
+    assert_eq!(connection.line().unwrap(), format!("220 {server}"));
+    assert_eq!(connection.send("hello\r\n").line().unwrap(), "250 hello");
+    connection
+}
+
+#[test]
+fn a_server_that_speaks_first_works_over_tcp() {
+    let pair = Pair::start("tcp", greeting_server);
+    for route in pair.routes() {
+        let mut connection = greeted(&route, "a");
+        connection.send("last\r\n").socket().shutdown(Shutdown::Write).unwrap();
+        assert_eq!(connection.rest(), "250 last\r\n221 bye\r\n");
+    }
+    let connections = pair.routes().map(|route| greeted(&route, "a"));
+    pair.hand_over();
+    for mut connection in connections {
+        // The app spoke last, so it sees a half-close and can end the session itself.
+        assert_eq!(connection.rest(), "221 bye\r\n");
+    }
+    for route in pair.routes() {
+        greeted(&route, "b");
+    }
+}
