@@ -1,10 +1,10 @@
 //! The peer port reaches only the declared ports of the leader's own app, and only after a matching greeting.
 
-use test_support::{ReplicaOptions, Servers};
+use test_support::Servers;
 
 use crate::apps::App;
 use crate::connection::{Connection, ask, request};
-use crate::pods::{LOCK, Pair, Pod};
+use crate::pods::{LOCK, Pair, Pod, short_stop_timeout};
 
 fn greeting(identity: &str, protocol: &str, port: u16, ports: usize, lock: &str) -> String {
     format!("redleader-proxy/1 {identity} {protocol} {port} {ports} {lock}\n")
@@ -74,8 +74,7 @@ fn another_server_at_the_address_of_the_holder_gets_no_request() {
     for node in nodes.iter() {
         node.cli(&["SET", LOCK, &format!("lost:{}:{}", stranger.address(), "A".repeat(22)), "PX", "600000"]);
     }
-    let timers = ["--ttl", "2s", "--node-timeout", "200ms", "--stop-timeout", "1s"];
-    let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()).args(timers), "http", App::recording("a"));
+    let pod = Pod::start(short_stop_timeout("a", &nodes), "http", App::recording("a"));
 
     let response = ask(&pod.address(), &(request("POST /", "Content-Length: 6\r\n") + "secret"));
     let outcome = (response.status(), response.header("redleader-error"), response.header("retry-after"));

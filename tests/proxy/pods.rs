@@ -51,6 +51,12 @@ pub fn options(identity: &str, nodes: &Servers) -> ReplicaOptions {
     ReplicaOptions::new(LOCK, identity, &nodes.urls()).args(timers)
 }
 
+/// Returns the options of a replica that cuts unfinished requests almost at once.
+pub fn short_stop_timeout(identity: &str, nodes: &Servers) -> ReplicaOptions {
+    let timers = ["--ttl", "3s", "--node-timeout", "300ms", "--stop-timeout", "200ms"];
+    ReplicaOptions::new(LOCK, identity, &nodes.urls()).args(timers)
+}
+
 /// The pods `a`, which leads first, and `b`.
 pub struct Pair {
     pub a: Pod,
@@ -60,6 +66,10 @@ pub struct Pair {
 
 impl Pair {
     pub fn start(protocol: &str, app: impl Fn(&'static str) -> App) -> Self {
+        Self::with(options, protocol, app)
+    }
+
+    pub fn with(options: fn(&str, &Servers) -> ReplicaOptions, protocol: &str, app: impl Fn(&'static str) -> App) -> Self {
         let nodes = Servers::start(3);
         let a = Pod::start(options("a", &nodes), protocol, app("a"));
         a.token();

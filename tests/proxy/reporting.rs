@@ -3,11 +3,11 @@
 use std::process::Command;
 
 use serde_json::Value as Json;
-use test_support::{Port, ReplicaOptions, SOON, Servers, binary, eventually, run};
+use test_support::{Port, Replica, SOON, Servers, binary, eventually, run};
 
 use crate::apps::App;
 use crate::connection::{Connection, ask, request};
-use crate::pods::{LOCK, Pair, Pod, options};
+use crate::pods::{LOCK, Pair, Pod, options, short_stop_timeout};
 
 const OUTCOMES: [&str; 6] = ["served", "forwarded", "rejected", "unavailable", "failed", "abandoned"];
 
@@ -20,6 +20,12 @@ fn assert_outcomes(pod: &Pod, counts: &[(&str, u32)]) {
     }
 }
 
+fn status_page(replica: &Replica) -> String {
+    let page = ask(&replica.address(), &request("GET /", "Accept: text/html\r\n")).text();
+    assert!(page.contains("<h2>"), "{page}");
+    page
+}
+
 #[test]
 fn metrics_count_served_forwarded_and_rejected_requests() {
     let pair = Pair::start("http", App::http);
@@ -28,8 +34,6 @@ fn metrics_count_served_forwarded_and_rejected_requests() {
         for name in ["connections", "connections_cut_total", "held_requests", "hold_duration_seconds_count"] {
             assert_eq!(pod.replica.metric(&format!("proxy_{name}"), &[("lock", LOCK)]), 0.0, "{name}");
         }
-        let page = pod.replica.get("/").unwrap().body;
-        assert!(page.contains(">Proxy<") && page.contains(&pod.app.address()), "{page}");
     }
     let mut kept = Connection::open(&pair.a.address());
     // The app's own errors count as served.
@@ -39,6 +43,8 @@ fn metrics_count_served_forwarded_and_rejected_requests() {
     ask(&pair.b.address(), &request("GET /", ""));
     ask(&pair.a.address(), &request("CONNECT app:80", ""));
     ask(&pair.a.address(), &request("GET /", "No colon\r\n"));
+    let page = status_page(&pair.a.replica);
+    assert!(page.contains(">Proxy<") && page.contains("4 served"), "{page}");
     assert_outcomes(&pair.a, &[("served", 4), ("rejected", 2)]);
     assert_outcomes(&pair.b, &[("forwarded", 1)]);
     pair.a.wait_for_metric("proxy_connections", &[], 1);
@@ -49,8 +55,7 @@ fn metrics_count_served_forwarded_and_rejected_requests() {
 #[test]
 fn metrics_count_cut_held_and_abandoned_requests() {
     let nodes = Servers::start(3);
-    let timers = ["--ttl", "3s", "--node-timeout", "300ms", "--stop-timeout", "200ms"];
-    let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()).args(timers), "http", App::http("a"));
+    let pod = Pod::start(short_stop_timeout("a", &nodes), "http", App::http("a"));
     let token = pod.token();
     let mut unfinished = Connection::open(&pod.address());
     unfinished.send(request("POST /unfinished", "Content-Length: 1\r\n"));
@@ -111,7 +116,7 @@ fn a_leader_without_a_proxy_is_reported() {
     let leader = options("a", &nodes).start();
     eventually("a leads", SOON, || leader.leads().then_some(()));
     assert!(!leader.metrics().keys().any(|name| name.starts_with("redleader_proxy_")));
-    assert!(!leader.get("/").unwrap().body.contains(">Proxy<"));
+    assert!(!status_page(&leader).contains(">Proxy<"));
 
     let standby = Pod::start(options("b", &nodes), "http", App::http("b"));
     let response = ask(&standby.address(), &request("GET /", ""));

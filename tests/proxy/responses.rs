@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 use crate::apps::App;
 use crate::connection::{Connection, Message, ask, is_timeout, request};
-use crate::pods::Pair;
+use crate::pods::{Pair, short_stop_timeout};
 
 /// Removes what may differ: the HTTP version, the time, the headers of one connection, and the order of different names.
 fn comparable(mut message: Message) -> Message {
@@ -148,6 +148,25 @@ fn a_truncated_response_does_not_look_complete() {
                 Err(error) => assert!(!is_timeout(&error), "{target}: the connection stays open"),
             }
         }
+    }
+}
+
+#[test]
+fn a_response_that_the_stop_timeout_cuts_does_not_look_complete() {
+    let pair = Pair::with(short_stop_timeout, "http", App::http);
+    let mut responses = Vec::new();
+    for route in pair.routes() {
+        // The end of an HTTP/1.0 response is the end of its connection, so only a reset shows the cut.
+        for version in ["HTTP/1.1", "HTTP/1.0"] {
+            let mut connection = Connection::open(&route);
+            let head = connection.send(format!("GET /slow?ms=600000 {version}\r\nHost: app\r\n\r\n")).head().unwrap();
+            responses.push((connection, head));
+        }
+    }
+    pair.hand_over();
+    for (mut connection, head) in responses {
+        let response = connection.body(head);
+        assert!(response.as_ref().is_err_and(|error| !is_timeout(error)), "{response:?}");
     }
 }
 

@@ -80,7 +80,8 @@ fn a_request_header_alone_makes_no_stream() {
     for route in pair.routes() {
         for headers in ["Accept: text/event-stream\r\n", "Connection: Upgrade\r\nUpgrade: websocket\r\n"] {
             let mut connection = Connection::open(&route);
-            let head = connection.send(request("GET /slow", headers)).head().unwrap();
+            // A stream would be closed 1 s after the step-down.
+            let head = connection.send(request("GET /slow?ms=3000", headers)).head().unwrap();
             requests.push((connection, head));
         }
     }

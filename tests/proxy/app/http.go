@@ -111,10 +111,10 @@ func events(w http.ResponseWriter, r *http.Request) {
 	<-r.Context().Done()
 }
 
-// slow sends its head at once, and its body after 2 s, which is longer than a stream survives a step-down.
-func slow(w http.ResponseWriter, _ *http.Request) {
+// slow sends its head at once, and its body after a delay.
+func slow(w http.ResponseWriter, r *http.Request) {
 	w.(http.Flusher).Flush()
-	time.Sleep(2 * time.Second)
+	time.Sleep(time.Duration(number(r.FormValue("ms"))) * time.Millisecond)
 	io.WriteString(w, "done")
 }
 
