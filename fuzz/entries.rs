@@ -27,7 +27,8 @@ use redleader::http::{ControlAddress, Endpoints, Reporter, bind_tcp, control, pu
 use redleader::input::{self, Section};
 use redleader::metrics::Metrics;
 use redleader::output::lines::{self, Lines, MAX_BYTES};
-use redleader_core::name::{Owner, Replica};
+use redleader::proxy::greeting::Greeting;
+use redleader_core::name::{Identity, Owner, Replica};
 use redleader_core::reply::{Claim, Ended, Operation, Outcome, Verdict};
 use redleader_core::timing::{Timing, TimingConfig};
 use redleader_core::{Core, CoreConfig, LockConfig};
@@ -193,6 +194,31 @@ pub fn control_answer(bytes: &[u8]) {
     };
     let shown = redleader::output::lines::Lines::from(shown);
     assert!(shown.chars().all(|ch| ch == '\n' || !ch.is_control()), "{shown:?}");
+}
+
+/// Parses a greeting on the peer port, and returns true if it is valid. A valid greeting is one short line, and keeps
+/// its meaning when it is formatted again.
+pub fn greeting(bytes: &[u8]) -> bool {
+    let Some(greeting) = Greeting::parse(bytes) else { return false };
+    assert!(bytes.starts_with(b"redleader-proxy/1 "), "{greeting:?}");
+    let line = greeting.to_string();
+    assert!(line.len() <= 1024 && line.find('\n') == Some(line.len() - 1), "{line:?}");
+    assert_eq!(Greeting::parse(line.as_bytes()), Some(greeting));
+    true
+}
+
+/// Parses an owner value, and returns its peer address. Only a value with a valid identity has one.
+pub fn owner(value: &str) -> Option<SocketAddr> {
+    let owner = Owner::found(value);
+    let Some(identity) = owner.identity() else {
+        assert_eq!(owner.address(), None, "{value:?}");
+        return None;
+    };
+    assert!(Identity::parse(identity).is_ok() && !owner.is_reservation(), "{value:?}");
+    let rest = value.strip_prefix(identity).and_then(|rest| rest.strip_prefix(':')).expect("the identity comes first");
+    let written = rest.rsplit_once(':').map(|(address, _nonce)| address.parse().expect("a valid address"));
+    assert_eq!(owner.address(), written, "{value:?}");
+    written
 }
 
 /// Parses a command line without the binary's name. Every config error must name its flag, and none may contain a

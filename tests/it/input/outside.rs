@@ -247,7 +247,7 @@ fn random_untrusted_text_stays_on_one_line() {
     });
 }
 
-const FLAGS: [&str; 33] = [
+const FLAGS: [&str; 36] = [
     "--lock",
     "--redis",
     "--redis-file",
@@ -272,6 +272,9 @@ const FLAGS: [&str; 33] = [
     "--pod-uid",
     "--listen",
     "--control",
+    "--proxy",
+    "--peer-address",
+    "--proxy-max-connections",
     "--log-level",
     "--log-format",
     "--output",
@@ -354,6 +357,69 @@ fn words() -> impl Strategy<Value = Vec<OsString>> {
 #[test]
 fn random_arguments_are_accepted_or_rejected_by_name() {
     check_random("command lines", 4_000, &words(), entries::config);
+}
+
+#[test]
+fn random_proxy_settings_are_accepted_or_rejected_by_name() {
+    let addresses = || {
+        let hosts = vec!["", "", "127.0.0.1:", "[127.0.0.1]:", "[::1]:", "::1:", "[::1", "0.0.0.0:", "h:", "\u{e4}:"];
+        let ports = vec!["9080", "8080", "9797", "9798", "0", "65536", "-1", "", ":", "u:S3cr3t@h"];
+        (select(hosts), select(ports)).prop_map(|(host, port)| format!("{host}{port}"))
+    };
+    let entry = (select(vec!["http:", "http:", "tcp:", "HTTP:", "http://", ""]), addresses(), addresses())
+        .prop_map(|(protocol, port, app)| format!("{protocol}{port}={app}"));
+    let settings = (vec(prop_oneof![6 => entry, 1 => values()], 1..3), addresses());
+    check_random("proxy settings", 2_000, &settings, |(entries, peer)| {
+        let (proxy, peer) = (format!("--proxy={}", entries.join(",")), format!("--peer-address={peer}"));
+        entries::config(["run", "--lock=job", "--redis=redis://h", &proxy, &peer].map(OsString::from).into());
+    });
+}
+
+/// Generates an edit of a text: the position, the number of bytes to remove, and the bytes to insert.
+fn edits() -> impl Strategy<Value = (proptest::sample::Index, usize, Vec<u8>)> {
+    let known = select(vec!["", " ", "\n", "\r", "\0", ":", "+", "0", "99999", "[", "%1", "\u{e4}"]);
+    let long = (500..1100_usize).prop_map(|length| vec![b'x'; length]);
+    (any(), 0..4_usize, prop_oneof![6 => known.prop_map(Vec::from), 2 => vec(any(), 0..4), 1 => long])
+}
+
+fn edited(text: &str, (at, removed, added): (proptest::sample::Index, usize, Vec<u8>)) -> Vec<u8> {
+    let at = at.index(text.len() + 1);
+    [&text.as_bytes()[..at], &added, &text.as_bytes()[(at + removed).min(text.len())..]].concat()
+}
+
+fn identities() -> impl Strategy<Value = String> {
+    string_regex("[A-Za-z0-9._-]{1,253}").unwrap()
+}
+
+#[test]
+fn random_greetings_are_parsed_or_rejected() {
+    let locks = prop_oneof![string_regex("[a-z :/\u{e4}]{1,20}").unwrap(), Just("x".repeat(512))];
+    let lines = (identities(), select(vec!["http", "tcp"]), 1..=u16::MAX, 1..100, locks).prop_map(
+        |(identity, protocol, port, ports, lock)| {
+            format!("redleader-proxy/1 {identity} {protocol} {port} {ports} {lock}\n")
+        },
+    );
+    check_random("greetings", 4_000, &(lines, edits()), |(line, edit)| {
+        assert!(entries::greeting(line.as_bytes()));
+        entries::greeting(&edited(&line, edit));
+    });
+}
+
+#[test]
+fn random_owner_values_have_their_own_address_or_none() {
+    let addresses = any::<(std::net::IpAddr, std::num::NonZeroU16)>().prop_map(|(ip, port)| (ip, port.get()).into());
+    let owners = (identities(), addresses, string_regex("[A-Za-z0-9_-]{22}").unwrap(), edits());
+    check_random(
+        "owner values",
+        2_000,
+        &owners,
+        |(identity, address, nonce, edit): (_, std::net::SocketAddr, _, _)| {
+            let value = format!("{identity}:{address}:{nonce}");
+            assert_eq!(entries::owner(&value), Some(address));
+            assert_eq!(entries::owner(&format!("{identity}:{nonce}")), None);
+            entries::owner(&String::from_utf8_lossy(&edited(&value, edit)));
+        },
+    );
 }
 
 /// Runs the real binary with a random environment. An invalid log level makes it exit.
