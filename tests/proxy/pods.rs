@@ -69,7 +69,11 @@ impl Pair {
         Self::with(options, protocol, app)
     }
 
-    pub fn with(options: fn(&str, &Servers) -> ReplicaOptions, protocol: &str, app: impl Fn(&'static str) -> App) -> Self {
+    pub fn with(
+        options: fn(&str, &Servers) -> ReplicaOptions,
+        protocol: &str,
+        app: impl Fn(&'static str) -> App,
+    ) -> Self {
         let nodes = Servers::start(3);
         let a = Pod::start(options("a", &nodes), protocol, app("a"));
         a.token();
