@@ -379,7 +379,8 @@ fn random_proxy_settings_are_accepted_or_rejected_by_name() {
 fn edits() -> impl Strategy<Value = (proptest::sample::Index, usize, Vec<u8>)> {
     let known = select(vec!["", " ", "\n", "\r", "\0", ":", "+", "0", "99999", "[", "%1", "\u{e4}"]);
     let long = (500..1100_usize).prop_map(|length| vec![b'x'; length]);
-    (any(), 0..4_usize, prop_oneof![6 => known.prop_map(Vec::from), 2 => vec(any(), 0..4), 1 => long])
+    let added = prop_oneof![6 => known.prop_map(Vec::from), 2 => vec(any::<u8>(), 0..4), 1 => long];
+    (any::<proptest::sample::Index>(), 0..4_usize, added)
 }
 
 fn edited(text: &str, (at, removed, added): (proptest::sample::Index, usize, Vec<u8>)) -> Vec<u8> {
