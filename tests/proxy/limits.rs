@@ -8,7 +8,7 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use test_support::{
-    Process, Replica, ReplicaOptions, SOON, Servers, TempDir, binary, boot_ms, figure, run, stays_true,
+    Process, Replica, ReplicaOptions, SOON, Servers, TempDir, binary, boot_ms, eventually, figure, run, stays_true,
 };
 
 use crate::apps::{App, go, wait_for_line};
@@ -156,6 +156,24 @@ fn at_the_connection_limit_a_client_waits_until_another_one_leaves() {
     assert_eq!(accepted[0].exchange(&get).unwrap().status(), 200);
     accepted.pop();
     assert_eq!(waiting.response().unwrap().echo()["target"], "/waiting");
+}
+
+#[test]
+fn an_unfinished_head_or_greeting_times_out_and_an_idle_connection_does_not() {
+    const HEAD_LIMIT: Duration = Duration::from_secs(30);
+    let nodes = Servers::start(3);
+    let pod = Pod::start(options("a", &nodes), "http", App::http("a"));
+    let mut idle = Connection::open(&pod.address());
+    assert_eq!(idle.exchange(&request("GET /", "")).unwrap().status(), 200);
+    let (mut slow, mut silent) = (Connection::open(&pod.address()), Connection::open(&pod.peer.address()));
+    let began = boot_ms();
+    slow.send("GET / HTTP/1.1\r\nX-Slow: ");
+    pod.wait_for_metric("proxy_connections", &[], 3);
+    // Further bytes must not extend the limit.
+    eventually("the unfinished head times out", HEAD_LIMIT + SOON, || slow.socket().write_all(b"x").err());
+    assert!(Duration::from_millis(boot_ms() - began) >= HEAD_LIMIT);
+    assert_eq!(silent.rest(), "no\n");
+    assert_eq!(idle.exchange(&request("GET /", "")).unwrap().status(), 200);
 }
 
 #[test]

@@ -45,7 +45,7 @@ impl Pod {
     }
 }
 
-/// Returns a replica's options. The stop timeout exceeds every wait of a test, so a handover that lasts that long fails.
+/// Returns a replica's options. A handover that waits for this stop timeout fails its test.
 pub fn options(identity: &str, nodes: &Servers) -> ReplicaOptions {
     let timers = ["--ttl", "4s", "--node-timeout", "400ms", "--stop-timeout", "2m"];
     ReplicaOptions::new(LOCK, identity, &nodes.urls()).args(timers)

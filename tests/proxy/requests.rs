@@ -64,10 +64,10 @@ fn the_token_and_the_client_address_cannot_be_forged() {
             "",
             "Redleader-Token: 1\r\nredleader-token: 2\r\n",
             // CGI and WSGI servers do not distinguish an underscore from a hyphen.
-            "Redleader_Token: 1\r\n",
+            "Redleader_Token: 1\r\nX_Forwarded_For: 192.0.2.1\r\n",
             "Connection: Redleader-Token, X-Forwarded-For\r\n",
-            "Connection: X-Hop\r\nConnection: x-other, keep-alive\r\nX-Hop: 1\r\nX-Other: 1\r\nKeep-Alive: timeout=5\r\n",
-            "Proxy-Connection: keep-alive\r\nTE: gzip\r\n",
+            "Connection: X-Hop\r\nConnection: x-other, keep-alive\r\nX-Hop: 1\r\nX-Other: 1\r\n",
+            "Keep-Alive: timeout=5\r\nProxy-Connection: keep-alive\r\nTE: gzip\r\n",
             // After this upgrade, the proxy could neither gate the requests nor set their token.
             "Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n",
             "Connection: Upgrade\r\nUpgrade: H2C\r\n",

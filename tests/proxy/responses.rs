@@ -6,7 +6,7 @@ use crate::apps::App;
 use crate::connection::{Connection, Message, ask, is_timeout, request};
 use crate::pods::{Pair, short_stop_timeout};
 
-/// Removes what may differ: the HTTP version, the time, the headers of one connection, and the order of different names.
+/// Removes what may differ: the HTTP version, the time, the connection's headers, and the order of different names.
 fn comparable(mut message: Message) -> Message {
     message.first_line.replace_range(.."HTTP/1.1".len(), "");
     let differs = |name: &str| ["date", "connection", "transfer-encoding"].contains(&name.to_lowercase().as_str());
