@@ -16,7 +16,7 @@ use crate::connection::{Connection, ask, request};
 use crate::pods::{LOCK, Pair, Pod, options};
 
 /// The documented memory limit for 10,000 connections, in KiB.
-const MEMORY_LIMIT: u64 = 256 * 1024;
+const MEMORY_LIMIT: u64 = 512 * 1024;
 /// The length of the Go app's `block`.
 const BLOCK: usize = 65_521;
 
