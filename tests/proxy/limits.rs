@@ -99,7 +99,13 @@ fn undisturbed(leader: &Replica, load: impl FnOnce()) -> u64 {
 
 /// Opens connections that each request `path`, and stop reading after `bytes` of the body.
 fn crowd(pod: &Pod, count: u64, path: &str, bytes: usize) -> Process {
+    let open = || pod.replica.metric("proxy_connections", &[]);
+    let before = open();
     let process = go(&["crowd", &pod.address(), &count.to_string(), path, &bytes.to_string()]);
+    // The timeout applies to each step, because the whole crowd takes minutes on an overloaded host.
+    for opened in (0..=count).step_by(100) {
+        eventually("more connections are open", SOON, || (open() >= before + opened as f64).then_some(()));
+    }
     wait_for_line(&process, "open");
     process
 }
