@@ -7,9 +7,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use hyper::Response;
 use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
 use tokio::time::timeout;
 
+use super::headers;
 use super::upstream::Upstream;
 
 /// A future that continues in its own task for a limited time if it is dropped.
@@ -36,7 +38,18 @@ impl<F: Future<Output: Send> + Send + 'static> Drop for Detaching<F> {
 pub(super) struct ResponseBody {
     pub(super) parts: Option<(Incoming, Upstream)>,
     /// Marks the client's connection as busy.
-    pub(super) _busy: Arc<()>,
+    _busy: Arc<()>,
+}
+
+impl ResponseBody {
+    /// Prepares a response for the client, and ties its connection to its body.
+    pub(super) fn attach(mut response: Response<Incoming>, upstream: Upstream, busy: Arc<()>) -> Response<Self> {
+        if headers::is_event_stream(response.headers()) {
+            let _ = upstream.is_stream.set(());
+        }
+        headers::prepare_response(&mut response);
+        response.map(|body| Self { parts: Some((body, upstream)), _busy: busy })
+    }
 }
 
 impl Body for ResponseBody {

@@ -22,7 +22,7 @@ use super::settings::Port;
 use super::socket::Socket;
 use super::upstream::{MAX_HEAD_BYTES, Phase, Upstream, reach};
 use crate::backoff::sleep;
-use crate::clock;
+use crate::clock::{self, Moment};
 use crate::metrics::proxy::{Count, Outcome};
 
 /// The timeout for a request head, from its first byte.
@@ -139,32 +139,32 @@ impl Client {
         headers::prepare_request(&mut request, self.address.as_ref());
         let may_upgrade = request.headers().contains_key(hyper::header::UPGRADE);
         let client = upgrade::on(&mut request);
-        let mut upstream = self.upstream().await?;
-        count.outcome = upstream.outcome();
-        request.headers_mut().insert(headers::TOKEN, upstream.token.into());
-        let limit = upstream.group.finish_limit;
-        let sent = upstream.sender.as_mut().ok_or(Cause::AppUnavailable)?.try_send_request(request);
-        let received = async move {
-            let mut response = sent.await.map_err(|error| match error.message() {
-                Some(_) => Cause::AppUnavailable,
-                None if is_bad_body(error.error()) => Cause::BadRequest,
-                None => Cause::ConnectionLost,
-            })?;
-            if response.status() == StatusCode::SWITCHING_PROTOCOLS && !may_upgrade {
-                return Err(Cause::ConnectionLost);
+        let since = clock::now();
+        loop {
+            let mut upstream = self.upstream(since).await?;
+            count.outcome = upstream.outcome();
+            request.headers_mut().insert(headers::TOKEN, upstream.token.into());
+            let (limit, busy) = (upstream.group.finish_limit, busy.clone());
+            let sent = upstream.sender.as_mut().ok_or(Cause::AppUnavailable)?.try_send_request(request);
+            let received = async move { sent.await.map(|response| ResponseBody::attach(response, upstream, busy)) };
+            match Detaching::run(received, limit).await {
+                Ok(response) if may_upgrade || response.status() != StatusCode::SWITCHING_PROTOCOLS => {
+                    return Ok((response, client));
+                }
+                Err(error) if is_bad_body(error.error()) => return Err(Cause::BadRequest),
+                // hyper returns a request only if the connection had closed before any of it was written.
+                Err(mut error) => request = error.take_message().ok_or(Cause::ConnectionLost)?,
+                Ok(_) => return Err(Cause::ConnectionLost),
             }
-            if headers::is_event_stream(response.headers()) {
-                let _ = upstream.is_stream.set(());
+            if clock::now().since(since) >= self.router.hold_limit() {
+                return Err(Cause::AppUnavailable);
             }
-            headers::prepare_response(&mut response);
-            Ok(response.map(|body| ResponseBody { parts: Some((body, upstream)), _busy: busy }))
-        };
-        Ok((Detaching::run(received, limit).await?, client))
+        }
     }
 
-    async fn upstream(&self) -> Result<Upstream, Cause> {
+    async fn upstream(&self, since: Moment) -> Result<Upstream, Cause> {
         if self.address.is_some() {
-            return self.router.find(self.port, &self.socket, clock::now()).await;
+            return self.router.find(self.port, &self.socket, since).await;
         }
         // The request may arrive long after the `yes`, and must still have the whole grace to finish.
         let has_grace = |upstream: &Upstream| {

@@ -123,8 +123,8 @@ impl Router {
                 _ = leader.changed() => continue,
                 tried = self.try_once(port, holder) => tried,
             };
-            // hyper does not notice a hang-up while a body is unread.
-            if held.is_some() && client.has(PollFlags::RDHUP) {
+            // hyper does not notice a hang-up while a body is unread. A `tcp` client may half-close after its request.
+            if (held.is_some() || port.protocol == Protocol::Http) && client.has(PollFlags::RDHUP) {
                 return Err(Cause::ClientGone);
             }
             let Err(cause) = tried else { return tried };
@@ -192,7 +192,7 @@ impl Router {
         let _ = timeout(self.hold_limit(), self.phase.closed()).await;
     }
 
-    fn hold_limit(&self) -> Duration {
+    pub(super) fn hold_limit(&self) -> Duration {
         self.context.timing.ttl() + self.context.timing.stop_timeout()
     }
 }
