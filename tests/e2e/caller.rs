@@ -1,6 +1,6 @@
 //! A client that continuously calls the Service from outside the pods, and records which pod answers.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
@@ -185,22 +185,40 @@ fn call_keep_alive(kept: &mut Option<BufReader<TcpStream>>, address: &str, path:
 /// Sends a request on an open connection. Returns the body, and true if the server keeps the connection open.
 fn exchange_on(connection: &mut BufReader<TcpStream>, path: &str) -> Option<(String, bool)> {
     connection.get_ref().write_all(format!("GET {path} HTTP/1.1\r\nHost: web\r\n\r\n").as_bytes()).ok()?;
-    let (mut length, mut is_open) = (0, true);
-    loop {
+    read_response(connection).ok().map(|response| (response.body, response.is_open))
+}
+
+/// An HTTP/1.1 response.
+pub struct Response {
+    /// The first line.
+    pub status_line: String,
+    /// The body.
+    pub body: String,
+    /// True if the server keeps the connection open.
+    pub is_open: bool,
+}
+
+/// Reads a response that has a Content-Length.
+pub fn read_response(connection: &mut BufReader<TcpStream>) -> io::Result<Response> {
+    let mut next_line = || {
         let mut line = String::new();
-        if connection.read_line(&mut line).ok()? == 0 {
-            return None;
+        match connection.read_line(&mut line)? {
+            0 => Err(io::Error::from(io::ErrorKind::UnexpectedEof)),
+            _ => Ok(line.trim().to_ascii_lowercase()),
         }
-        let line = line.trim().to_ascii_lowercase();
-        length = line.strip_prefix("content-length: ").map_or(Some(length), |length| length.parse().ok())?;
+    };
+    let (status_line, mut length, mut is_open) = (next_line()?, 0, true);
+    loop {
+        let line = next_line()?;
+        length = line.strip_prefix("content-length: ").map_or(Ok(length), str::parse).map_err(io::Error::other)?;
         is_open &= line != "connection: close";
         if line.is_empty() {
             break;
         }
     }
     let mut body = vec![0; length];
-    connection.read_exact(&mut body).ok()?;
-    Some((String::from_utf8(body).ok()?, is_open))
+    connection.read_exact(&mut body)?;
+    Ok(Response { status_line, body: String::from_utf8_lossy(&body).into_owned(), is_open })
 }
 
 /// Sends a GET request. Returns the status and body, or `None` on a timeout.

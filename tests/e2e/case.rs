@@ -20,6 +20,8 @@ pub struct Case {
     pub description: &'static str,
     /// The stage in which the case runs.
     pub stage: Stage,
+    /// True if the case runs only with SCALE=soak, or when it is named.
+    pub is_soak_only: bool,
     /// The test function, which panics on failure.
     pub run: fn(&Cluster),
 }
@@ -27,12 +29,17 @@ pub struct Case {
 impl Case {
     /// Creates a case in the stage [`Stage::Together`].
     pub const fn new(name: &'static str, run: fn(&Cluster), description: &'static str) -> Self {
-        Self { name, description, stage: Stage::Together, run }
+        Self { name, description, stage: Stage::Together, is_soak_only: false, run }
     }
 
     /// Moves the case to another stage.
     pub const fn in_stage(self, stage: Stage) -> Self {
         Self { stage, ..self }
+    }
+
+    /// Leaves the case out of a run with SCALE=ci.
+    pub const fn soak_only(self) -> Self {
+        Self { is_soak_only: true, ..self }
     }
 }
 
@@ -47,6 +54,8 @@ pub enum Stage {
     Api,
     /// Needs the output of `make release`, which uses all CPUs for many minutes.
     Released,
+    /// Removes a Kubernetes node, and brings it back.
+    Reboot,
     /// Permanently removes a Kubernetes node, or leaves packet filter rules for all pods behind. This stage runs last.
     Node,
 }
@@ -72,11 +81,12 @@ const MAX_CONCURRENT: usize = 5;
 /// Starts the cluster, runs the selected cases, stops the cluster and prints a summary.
 pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
     let is_named = |case: &Case| words.iter().any(|word| case.name.contains(word));
-    let runs_by_default = |case: &Case| case.stage != Stage::Released || scale() == Scale::Soak;
+    let runs_by_default = |case: &Case| (case.stage != Stage::Released && !case.is_soak_only) || scale() == Scale::Soak;
     let (selected, left_out): (Vec<Case>, Vec<Case>) =
         cases.into_iter().partition(|case| if words.is_empty() { runs_by_default(case) } else { is_named(case) });
     for case in left_out.iter().filter(|_| words.is_empty()) {
-        println!("not run: {} (scripts/test release)", case.name);
+        let how = if case.is_soak_only { "SCALE=soak make e2e" } else { "scripts/test release" };
+        println!("not run: {} ({how})", case.name);
     }
     if selected.is_empty() {
         eprintln!("no case matches; use --list to see all cases");
@@ -84,7 +94,7 @@ pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
     }
     let cluster = Cluster::up();
     let mut outcomes = Vec::new();
-    for stage in [Stage::Together, Stage::Admission, Stage::Api, Stage::Released, Stage::Node] {
+    for stage in [Stage::Together, Stage::Admission, Stage::Api, Stage::Released, Stage::Reboot, Stage::Node] {
         let queue = Mutex::new(selected.iter().filter(|case| case.stage == stage).rev().collect::<Vec<_>>());
         let results = Mutex::new(Vec::new());
         thread::scope(|scope| {

@@ -21,6 +21,7 @@ mod network;
 mod nodes;
 mod outages;
 mod policies;
+mod proxy;
 mod published;
 mod published_access;
 mod published_flips;
@@ -43,6 +44,7 @@ use crate::case::Case;
 pub fn all() -> Vec<Case> {
     [
         upgrades::CASES,
+        proxy::CASES,
         rbac::CASES,
         outages::CASES,
         events::CASES,

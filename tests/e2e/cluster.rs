@@ -283,7 +283,8 @@ fn host() -> String {
     report.lines().find_map(|line| line.strip_prefix("host: ")).expect("rustc prints its host").to_owned()
 }
 
-fn image(name: &str, directory: &Path, entry: &str) {
+/// Builds an image from a directory, and imports it.
+pub fn image(name: &str, directory: &Path, entry: &str) {
     let mut command = Command::new(package().join("scripts/e2e/cluster"));
     command.args(["image", name]).arg(directory).env("ENTRYPOINT", entry);
     must_succeed(name, command.output().expect("the script is there"));
@@ -292,13 +293,18 @@ fn image(name: &str, directory: &Path, entry: &str) {
 /// Creates a root file system with redis-server, a shell, a TCP relay and their shared libraries.
 fn node_root(root: &Path) {
     for program in ["redis-server", "redis-cli", "sh", "sleep", "socat"] {
-        let path = must_succeed("which", Command::new("which").arg(program).output().expect("which is there"));
-        copy_with_libraries(Path::new(path.trim()), root, &format!("bin/{program}"));
+        copy_with_libraries(&which(program), root, &format!("bin/{program}"));
     }
 }
 
+/// Finds a program on the PATH.
+pub fn which(program: &str) -> PathBuf {
+    let path = must_succeed(program, Command::new("which").arg(program).output().expect("which is there"));
+    PathBuf::from(path.trim())
+}
+
 /// Copies an executable and its shared libraries into this root file system.
-fn copy_with_libraries(program: &Path, root: &Path, place: &str) {
+pub fn copy_with_libraries(program: &Path, root: &Path, place: &str) {
     copy(program, &root.join(place));
     copy_libraries(program, root);
 }
@@ -310,7 +316,8 @@ fn copy_libraries(program: &Path, root: &Path) {
     }
 }
 
-fn copy(from: &Path, to: &Path) {
+/// Copies a file, and creates the directories above the copy.
+pub fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to.parent().expect("a file is in a directory")).expect("the directory is writable");
     std::fs::copy(from, to).unwrap_or_else(|err| panic!("{}: {err}", from.display()));
 }

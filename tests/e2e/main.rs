@@ -14,13 +14,15 @@
 //! * `gitops`: an install like Argo CD's, rendered without cluster access.
 //! * `typed`, `values_checker`: generated values files, and their validation.
 //! * `caller`, `poller`, `repeated`: background clients of the Service and of a replica's endpoints, and their loop.
-//! * `witness`: the mutual exclusion check on the replicas' logs.
+//! * `load`, `endpoint_watch`: callers whose requests are checked against the apps' logs, and the Service's endpoints.
+//! * `witness`, `container_logs`: the mutual exclusion check on the replicas' logs, and their collector.
 //! * `audit`: queries on the API server's audit log.
 //! * `extend_times`: the intervals at which extends reach the Redis nodes.
 //! * `firewall`, `api_proxy`: fault injection between pods and the API server.
 //!
-//! `e2e` runs all cases, except that those that need a release build run only with SCALE=soak. `e2e WORD…` runs the
-//! cases whose names contain one of the words, and `e2e --list` lists them. KEEP=1 keeps the cluster for debugging.
+//! `e2e` runs all cases, except that a few, such as those that need a release build, run only with SCALE=soak.
+//! `e2e WORD…` runs the cases whose names contain one of the words, and `e2e --list` lists them. KEEP=1 keeps the
+//! cluster for debugging.
 
 #![allow(
     unreachable_pub,
@@ -35,8 +37,11 @@ mod audit;
 mod bench;
 mod caller;
 mod cluster;
+mod container_logs;
+mod endpoint_watch;
 mod foreign;
 mod gitops;
+mod load;
 mod node;
 mod pod;
 mod poller;

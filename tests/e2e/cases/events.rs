@@ -270,13 +270,13 @@ fn scale(_: &Mode, release: &mut Release<'_>, _: &str) -> Option<u64> {
 const NODE_LOST: &str = "loss of the leader's node";
 
 /// The Kubernetes node that fails, and the surviving one, which runs everything that the releases depend on.
-const LOST: &str = "node2";
-const ON_SURVIVOR: &str = "nodes.nodeSelector.kubernetes\\.io/hostname=node1";
+pub const LOST: &str = "node2";
+pub const ON_SURVIVOR: &str = "nodes.nodeSelector.kubernetes\\.io/hostname=node1";
 
 /// Places one replica on each Kubernetes node.
-const ANTI_AFFINITY_KEY: &str = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].\
+pub const ANTI_AFFINITY_KEY: &str = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].\
                      topologyKey=kubernetes.io/hostname";
-const ANTI_AFFINITY_SELECTOR: &str = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].\
+pub const ANTI_AFFINITY_SELECTOR: &str = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].\
                           labelSelector.matchLabels.app\\.kubernetes\\.io/component=replica";
 
 /// The longest allowed gap in a mode whose Service drops a lost pod immediately: five TTLs.
@@ -347,10 +347,7 @@ fn node_lost(cluster: &Cluster) {
             setup.release.next_leader(&words)
         })
         .collect();
-    eventually("Kubernetes detects the node failure", LONG, || {
-        let node = cluster.get(&format!("/api/v1/nodes/{LOST}"))?;
-        (condition(&node, "Ready") == Some("Unknown")).then_some(())
-    });
+    wait_for_node(cluster, "Unknown");
     for (setup, leader) in all.iter().zip(&after) {
         let service = setup.release.service();
         eventually("the Service reaches only the new leader", LONG, || {
@@ -362,6 +359,14 @@ fn node_lost(cluster: &Cluster) {
         check_node_loss(setup, &callers.finish(), &leader);
     }
     print_tables();
+}
+
+/// Waits until the condition `Ready` of the failing Kubernetes node has this status.
+pub fn wait_for_node(cluster: &Cluster, status: &str) {
+    eventually(&format!("the node's condition Ready is {status}"), LONG, || {
+        let node = cluster.get(&format!("/api/v1/nodes/{LOST}"))?;
+        (condition(&node, "Ready") == Some(status)).then_some(())
+    });
 }
 
 fn check_node_loss(setup: NodeLossRelease<'_>, callers: &Callers<CallLog>, leader: &str) {

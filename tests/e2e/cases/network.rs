@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::caller::get_within;
 use crate::case::{Case, Stage};
 use crate::cluster::{Cluster, WEB, enter, must_succeed};
-use crate::pod::{self, condition, name};
+use crate::pod::{self, SLOW_TIMEOUT, condition, name};
 use crate::release::{LONG, Release, remaining_problems};
 use test_support::figures::figure;
 use test_support::wait::eventually;
@@ -62,10 +63,14 @@ fn network_policies(cluster: &Cluster) {
     let second = release.settle(2);
     check_connectivity(&release, false);
     release.hand_over(&second);
+    check_proxy(&mut release);
     release.uninstall();
     cluster.kubectl(&["delete", "pod", "-n", &release.name, "stranger", "scraper", "--wait=false"]);
     cluster.part("stop", "policies");
-    figure("network policy", "elections, an upgrade and its hook work; other pods reach only the app");
+    figure(
+        "network policy",
+        "elections, an upgrade and its hook work; other pods reach only the app and its proxy port",
+    );
 }
 
 /// Waits until every pair of pods has the expected connectivity. With `anyone`, all pods may read metrics; otherwise
@@ -90,6 +95,30 @@ fn check_connectivity(release: &Release<'_>, anyone: bool) {
     // A Redis node may not open connections.
     let first = name(&nodes[0]);
     table.extend([(first.as_str(), address(&nodes[1], 6379), false), (first.as_str(), address(other, 8080), false)]);
+    assert_connectivity(release, &table);
+}
+
+/// Turns the proxy on. Its proxy port is open like the app's port, and its peer port only to the replicas.
+fn check_proxy(release: &mut Release<'_>) {
+    must_succeed("helm upgrade", release.upgrade(&["proxy.enabled=true"], &[]));
+    release.rolled_out();
+    let leader = release.settle(2);
+    let standby = release.pods().into_iter().find(|pod| name(pod) != leader).expect("a standby");
+    let (peer_port, standby_name) = (address(&pod(release, &leader), 9798), name(&standby));
+    let table = [
+        ("stranger", release.service(), true),
+        ("stranger", address(&standby, 9080), true),
+        ("stranger", peer_port.clone(), false),
+        ("scraper", peer_port.clone(), false),
+        (standby_name.as_str(), peer_port, true),
+    ];
+    assert_connectivity(release, &table);
+    let forwarded = get_within(&address(&standby, 9080), SLOW_TIMEOUT, "/");
+    assert_eq!(forwarded, Some((200, leader)), "a standby forwards to the leader");
+}
+
+/// Waits until each pod reaches its address, or does not, as the table says.
+fn assert_connectivity(release: &Release<'_>, table: &[(&str, String, bool)]) {
     let is_wrong = |(pod, to, may): &&(&str, String, bool)| reaches(release, pod, to) != *may;
     let wrong = remaining_problems(|| table.iter().filter(is_wrong).collect());
     assert!(wrong.is_empty(), "wrong connectivity (from, to, expected): {wrong:?}");

@@ -1,0 +1,49 @@
+//! The proxy under load: unmodified servers behind the chart's Service, and callers that never retry.
+
+mod handovers;
+mod node_loss;
+mod servers;
+mod switch;
+
+use crate::case::{Case, Stage};
+use handovers::{LEASE, REDIS, all_events};
+use servers::Server::{Go, NodeJs};
+
+pub const CASES: &[Case] = &[
+    Case::new(
+        "proxy-redis-go",
+        |cluster| all_events(cluster, REDIS, Go),
+        "no request to a Go server fails, runs twice or overlaps in any voluntary handover on Redis nodes",
+    ),
+    Case::new(
+        "proxy-lease-nodejs",
+        |cluster| all_events(cluster, LEASE, NodeJs),
+        "no request to a Node.js server fails, runs twice or overlaps in any voluntary handover on a Lease",
+    ),
+    Case::new(
+        "proxy-redis-nodejs",
+        |cluster| all_events(cluster, REDIS, NodeJs),
+        "no request to a Node.js server fails, runs twice or overlaps in any voluntary handover on Redis nodes",
+    )
+    .soak_only(),
+    Case::new(
+        "proxy-lease-go",
+        |cluster| all_events(cluster, LEASE, Go),
+        "no request to a Go server fails, runs twice or overlaps in any voluntary handover on a Lease",
+    )
+    .soak_only(),
+    Case::new(
+        "proxy-switch",
+        switch::on_and_off,
+        "turning the proxy on or off in one upgrade or rollback costs no more requests than a rollout without it",
+    ),
+    Case::new("proxy-wrap", handovers::wrapped, "no request to a wrapped server fails or overlaps in a handover"),
+    Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most one request"),
+    Case::new(
+        "proxy-node-lost",
+        node_loss::leader_and_standby,
+        "with the proxy, no request runs twice or overlaps when a Kubernetes node dies, and a standby's costs none",
+    )
+    .in_stage(Stage::Reboot)
+    .soak_only(),
+];

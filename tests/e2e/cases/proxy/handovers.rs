@@ -1,0 +1,132 @@
+//! Voluntary handovers under load.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::servers::{Server, steady};
+use crate::cluster::{Cluster, must_succeed};
+use crate::endpoint_watch::EndpointWatch;
+use crate::load::{CALLERS, Load, PATIENCE, Tally};
+use crate::pod::{self, name};
+use crate::release::{LONG, ONE_NODE, Release};
+use crate::witness::Witness;
+use test_support::figures::figure;
+use test_support::wait::{boot_ms, eventually};
+
+/// A backend's name, and the value that selects it.
+pub type Backend = (&'static str, &'static str);
+
+pub const REDIS: Backend = ("redis", "nodes.count=3");
+pub const LEASE: Backend = ("lease", "lease.enabled=true");
+
+pub const PROXY: &str = "proxy.enabled=true";
+pub const PORT: &str = "app.port=8080";
+
+/// An event's name, and a function that causes it for this leader. The function returns the new number of replicas.
+pub type Event = (&'static str, fn(&mut Release<'_>, &str) -> usize);
+
+pub const RESIGN: Event = ("resign", resign);
+pub const DELETE: Event = ("deletion of the leader", delete);
+const EVICT: Event = ("eviction of the leader", evict);
+pub const ROLLOUT: Event = ("rollout", |release, _| upgrade(release, &format!("podAnnotations.turn=at-{}", boot_ms())));
+pub const ROLLBACK: Event = ("helm rollback", roll_back);
+const SCALE_DOWN: Event = ("scale-down that removes the leader", scale_down);
+
+pub fn all_events(cluster: &Cluster, (backend, value): Backend, server: Server) {
+    let release = server.release(cluster, &format!("proxy-{backend}-{}", server.name()), &[PROXY, PORT, value]);
+    check(release, "redleader", &[RESIGN, DELETE, EVICT, ROLLOUT, ROLLBACK, SCALE_DOWN], 0);
+}
+
+pub fn wrapped(cluster: &Cluster) {
+    let release = Server::NodeJs.release(cluster, "proxy-wrap", &[PROXY, PORT, ONE_NODE, "wrap.enabled=true"]);
+    check(release, "app", &[RESIGN, DELETE], 0);
+}
+
+/// The proxy cannot see requests on a `tcp` port, so a caller may send one on a connection that is being closed.
+pub fn tcp(cluster: &Cluster) {
+    let values = [PROXY, ONE_NODE, "app.ports[0].name=data,app.ports[0].port=8080,app.ports[0].proxy=tcp"];
+    check(Server::Go.release(cluster, "proxy-tcp", &values), "redleader", &[RESIGN, DELETE], CALLERS);
+}
+
+/// Installs a release whose redleader runs in `container`, and takes it through the events.
+fn check(mut release: Release<'_>, container: &str, events: &[Event], max_failed: usize) {
+    let witness = Witness::start(release.cluster, &release.name, container);
+    release.install();
+    let mut problems = Vec::new();
+    for event in events {
+        steady(&release, 3);
+        let what = format!("{} x {}", release.name, event.0);
+        let endpoints = EndpointWatch::start(&release);
+        let tally = under_load(&mut release, event);
+        let not_ready = endpoints.periods_without("ready").into_iter().max().unwrap_or(Duration::ZERO);
+        figure(&what, &format!("{tally}; only a terminating endpoint for {} ms", not_ready.as_millis()));
+        tally.assert_exclusive(&what);
+        if tally.failed() > max_failed {
+            problems.push(format!("{what}: {tally}"));
+        }
+        // kube-proxy uses a terminating endpoint that is still serving, if no endpoint is ready.
+        let missing = endpoints.periods_without("serving");
+        if !missing.is_empty() {
+            problems.push(format!("{what}: the Service had no endpoint for {missing:?}"));
+        }
+    }
+    release.uninstall();
+    witness.finish().assert_clean(&format!("{} by the logs", release.name));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+/// Calls the Service from before an event until the release is steady again, which is after the old pods have gone.
+pub fn under_load(release: &mut Release<'_>, (event, cause): &Event) -> Tally {
+    let before = steady(release, 3);
+    let token = release.leader_json(&before).expect("the leader reports its state")["token"].clone();
+    let load = Load::start(release, PATIENCE);
+    let replicas = cause(release, &before);
+    let after = steady(release, replicas);
+    load.wait_served();
+    let tally = load.finish();
+    assert_ne!(release.leader_json(&after).expect("a report")["token"], token, "{event} caused no handover");
+    tally
+}
+
+fn resign(release: &mut Release<'_>, leader: &str) -> usize {
+    pod::resign(pod::redleader(leader), "5s");
+    release.next_leader(&[leader]);
+    3
+}
+
+fn delete(release: &mut Release<'_>, leader: &str) -> usize {
+    release.cluster.kubectl(&["delete", "pod", "-n", &release.name, leader, "--wait=false"]);
+    3
+}
+
+fn evict(release: &mut Release<'_>, leader: &str) -> usize {
+    eventually("the eviction is allowed", LONG, || (release.evict(leader) == 201).then_some(()));
+    3
+}
+
+/// Upgrades a release with a value that replaces its pods.
+pub fn upgrade(release: &mut Release<'_>, value: &str) -> usize {
+    replace_pods(release, |release| must_succeed("helm upgrade", release.upgrade(&[value], &[])))
+}
+
+fn roll_back(release: &mut Release<'_>, _: &str) -> usize {
+    release.values.pop();
+    replace_pods(release, |release| release.helm(&["rollback"]))
+}
+
+fn replace_pods(release: &mut Release<'_>, helm: impl FnOnce(&mut Release<'_>) -> String) -> usize {
+    let old: Vec<String> = release.pods().iter().map(name).collect();
+    helm(release);
+    eventually("all pods are replaced", LONG, || old.iter().all(|pod| release.pod(pod).is_none()).then_some(()));
+    3
+}
+
+/// Removes the leader and a standby together. The ReplicaSet keeps the pod with the highest deletion cost.
+fn scale_down(release: &mut Release<'_>, leader: &str) -> usize {
+    let survivor = release.pods().iter().map(name).find(|pod| pod != leader).expect("a standby");
+    let cost = json!({"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "2147483647"}}});
+    release.cluster.patch(&release.pod_path(&survivor), &cost);
+    release.scale(1);
+    1
+}

@@ -1,0 +1,67 @@
+//! Images and releases of the servers in tests/apps.
+
+use std::process::Command;
+use std::sync::Once;
+
+use crate::caller::get;
+use crate::cluster::{Cluster, copy, copy_with_libraries, image, must_succeed, package, which};
+use crate::pod::{address, name, role};
+use crate::release::{LONG, Release};
+use test_support::wait::eventually;
+
+/// An HTTP server that is unaware of redleader, and exits at once on SIGTERM.
+#[derive(Clone, Copy)]
+pub enum Server {
+    Go,
+    NodeJs,
+}
+
+impl Server {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Go => "go",
+            Self::NodeJs => "nodejs",
+        }
+    }
+
+    /// Prepares a release of this server, and imports its image on first use.
+    pub fn release<'a>(self, cluster: &'a Cluster, name: &str, values: &[&str]) -> Release<'a> {
+        static IMPORTED: [Once; 2] = [Once::new(), Once::new()];
+        let reference = format!("localhost/{}:1", self.name());
+        IMPORTED[self as usize].call_once(|| self.import(cluster, &reference));
+        let command = match self {
+            Self::Go => "app.command={/server}",
+            Self::NodeJs => "app.command={/server,/server.mjs}",
+        };
+        Release::new(cluster, name, &[&[&format!("app.image={reference}"), command], values].concat())
+    }
+
+    fn import(self, cluster: &Cluster, reference: &str) {
+        let (root, sources) = (cluster.root().join(format!("{}-image", self.name())), package().join("tests/apps"));
+        match self {
+            Self::Go => {
+                let mut go = Command::new("go");
+                go.args(["build", "-o"]).arg(root.join("server")).arg(sources.join("server.go"));
+                must_succeed("go build", go.env("CGO_ENABLED", "0").output().expect("go is there"));
+            }
+            Self::NodeJs => {
+                copy_with_libraries(&which("node"), &root, "server");
+                copy(&sources.join("server.mjs"), &root.join("server.mjs"));
+            }
+        }
+        image(reference, &root, "/server");
+    }
+}
+
+/// Waits until these replicas are all that exist, each is Ready, and only the leader has the label. Returns the leader.
+#[track_caller]
+pub fn steady(release: &Release<'_>, replicas: usize) -> String {
+    eventually("the release is steady", LONG, || {
+        let (pods, leader) = (release.all_pods(), release.leading()?);
+        let labelled: Vec<String> = pods.iter().filter(|pod| role(pod) == Some("leader")).map(name).collect();
+        let is_steady = pods.len() == replicas && release.ready().len() == replicas && labelled == [name(&leader)];
+        let answers = |to: &str| get(to, "/").is_some_and(|(status, _)| status == 200);
+        (is_steady && answers(&format!("{}:8080", address(&leader))) && answers(&release.service()))
+            .then(|| name(&leader))
+    })
+}
