@@ -22,6 +22,7 @@ mod nodes;
 mod outages;
 mod policies;
 mod proxy;
+mod proxy_rendering;
 mod published;
 mod published_access;
 mod published_flips;
@@ -71,6 +72,7 @@ pub fn all() -> Vec<Case> {
         network::CASES,
         nodes::CASES,
         policies::CASES,
+        proxy_rendering::CASES,
         published::CASES,
         published_access::CASES,
         published_flips::CASES,

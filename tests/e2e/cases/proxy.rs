@@ -38,7 +38,7 @@ pub const CASES: &[Case] = &[
         "turning the proxy on or off in one upgrade or rollback costs no more requests than a rollout without it",
     ),
     Case::new("proxy-wrap", handovers::wrapped, "no request to a wrapped server fails or overlaps in a handover"),
-    Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most one request"),
+    Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most two requests"),
     Case::new(
         "proxy-node-lost",
         node_loss::leader_and_standby,

@@ -12,7 +12,7 @@ use crate::pod::{self, name};
 use crate::release::{LONG, ONE_NODE, Release};
 use crate::witness::Witness;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, eventually, let_time_pass};
 
 /// A backend's name, and the value that selects it.
 pub type Backend = (&'static str, &'static str);
@@ -44,9 +44,10 @@ pub fn wrapped(cluster: &Cluster) {
 }
 
 /// The proxy cannot see requests on a `tcp` port, so a caller may send one on a connection that is being closed.
+/// That happens at the step-down, and again when a terminating pod closes the connections that it forwards.
 pub fn tcp(cluster: &Cluster) {
     let values = [PROXY, ONE_NODE, "app.ports[0].name=data,app.ports[0].port=8080,app.ports[0].proxy=tcp"];
-    check(Server::Go.release(cluster, "proxy-tcp", &values), "redleader", &[RESIGN, DELETE], CALLERS);
+    check(Server::Go.release(cluster, "proxy-tcp", &values), "redleader", &[RESIGN, DELETE], 2 * CALLERS);
 }
 
 /// Installs a release whose redleader runs in `container`, and takes it through the events.
@@ -92,6 +93,7 @@ pub fn under_load(release: &mut Release<'_>, (event, cause): &Event) -> Tally {
 fn resign(release: &mut Release<'_>, leader: &str) -> usize {
     pod::resign(pod::redleader(leader), "5s");
     release.next_leader(&[leader]);
+    let_time_pass("the former leader keeps its label for at most this long", Duration::from_secs(5));
     3
 }
 
