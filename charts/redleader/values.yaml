@@ -364,7 +364,7 @@ logLevel: info
 extraEnv: []
 # Resources of redleader's container. With `wrap.enabled`, those of the app apply. Requests default to 10m and 16Mi. If
 # only the app has a CPU limit, this container gets one too, and its requests default to its limits. With
-# `proxy.enabled`, requests default to 100m and 32Mi, and a memory limit of `32Mi` becomes 256Mi.
+# `proxy.enabled`, requests default to 100m and 32Mi, and a memory limit of `32Mi` becomes 512Mi.
 resources:
   requests: {}
   limits: {memory: 32Mi}

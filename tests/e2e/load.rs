@@ -21,7 +21,7 @@ use test_support::wait::{boot_ms, eventually};
 pub const CALLERS: usize = 8;
 /// Pause between two requests of one caller.
 pub const INTERVAL: Duration = Duration::from_millis(30);
-/// Timeout of a response. It exceeds the time for which the proxy holds a request with the chart's defaults.
+/// The usual timeout. It exceeds the time for which the proxy holds a request with the chart's defaults.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 /// The app works on a request for less than this many milliseconds.
 const MAX_WORK_MILLIS: u64 = 40;
@@ -79,11 +79,11 @@ pub struct Tally {
 
 impl Load {
     /// Starts calling a release's Service, and returns when every caller has had a response.
-    pub fn start(release: &Release<'_>, connect_timeout: Duration) -> Self {
+    pub fn start(release: &Release<'_>, timeout: Duration) -> Self {
         let logs = ContainerLogs::start(release.cluster, &release.name, "app");
         let address: SocketAddr = release.service().parse().expect("an address");
         let start = |number: usize| {
-            let mut client = Client { address, connect_timeout, keeps_alive: number < CALLERS / 2, kept: None };
+            let mut client = Client { address, timeout, keeps_alive: number < CALLERS / 2, kept: None };
             let last_success = Arc::new(AtomicU64::new(0));
             let shared = Arc::clone(&last_success);
             let requests = Repeated::start(INTERVAL, move |requests: &mut Vec<Request>| {
@@ -212,7 +212,7 @@ fn overlapping<'a>(executions: &'a [Execution<'a>]) -> Vec<&'a Execution<'a>> {
 /// An HTTP client that never retries, not even on a kept connection that the server has closed.
 struct Client {
     address: SocketAddr,
-    connect_timeout: Duration,
+    timeout: Duration,
     keeps_alive: bool,
     kept: Option<BufReader<TcpStream>>,
 }
@@ -233,8 +233,8 @@ impl Client {
     }
 
     fn connect(&self) -> io::Result<BufReader<TcpStream>> {
-        let stream = TcpStream::connect_timeout(&self.address, self.connect_timeout)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        let stream = TcpStream::connect_timeout(&self.address, self.timeout)?;
+        stream.set_read_timeout(Some(self.timeout))?;
         Ok(BufReader::new(stream))
     }
 }

@@ -80,7 +80,7 @@ from values.yaml, from an older release's values or from the user, so it always 
 */}}
 {{- define "redleader.proxyResources" -}}
 {{- $requests := dict "cpu" "100m" "memory" "32Mi" -}}
-{{- $limits := dict "cpu" "500m" "memory" "256Mi" -}}
+{{- $limits := dict "cpu" "500m" "memory" "512Mi" -}}
 {{- $own := deepCopy (.Values.resources | default dict) -}}
 {{- if eq (toString ($own.limits).memory) "32Mi" }}{{ $_ := set $own.limits "memory" $limits.memory }}{{ end -}}
 {{- range $key := .Values.defaultRequests -}}

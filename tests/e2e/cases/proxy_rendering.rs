@@ -86,12 +86,12 @@ fn objects(cluster: &Cluster) {
 
 /// Values, and the sidecar's CPU request, memory request, CPU limit and memory limit.
 const RESOURCES: &[(&str, &str)] = &[
-    ("replicas=3", "100m 32Mi none 256Mi"),
+    ("replicas=3", "100m 32Mi none 512Mi"),
     ("resources.requests.cpu=10m,resources.limits.memory=64Mi", "10m 32Mi none 64Mi"),
     ("resources.limits.cpu=50m,resources.limits.memory=24Mi", "50m 24Mi 50m 24Mi"),
-    ("app.resources.limits.cpu=2", "500m 256Mi 500m 256Mi"),
-    ("app.resources.limits.cpu=200m", "200m 256Mi 200m 256Mi"),
-    ("app.resources.limits.cpu=20m", "100m 256Mi 100m 256Mi"),
+    ("app.resources.limits.cpu=2", "500m 512Mi 500m 512Mi"),
+    ("app.resources.limits.cpu=200m", "200m 512Mi 200m 512Mi"),
+    ("app.resources.limits.cpu=20m", "100m 512Mi 100m 512Mi"),
 ];
 
 fn pods(cluster: &Cluster) {

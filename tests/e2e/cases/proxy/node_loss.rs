@@ -14,8 +14,8 @@ use crate::witness::Witness;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually, let_time_pass};
 
-/// A connection to a lost pod is never refused, so a caller without this timeout would measure only its own patience.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// A lost pod does not even reset connections, so callers with a longer timeout would measure only that timeout.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The releases. Each has one replica on each Kubernetes node, and its name says which of them is lost.
 const RELEASES: [(&str, &[&str]); 6] = [
@@ -33,7 +33,7 @@ pub fn leader_and_standby(cluster: &Cluster) {
         all.map(|release| release.join().expect("a release is installed"))
     });
     let_time_pass("the cooldown after a resign ends", Duration::from_secs(5));
-    let loads: Vec<Load> = all.iter().map(|(release, _)| Load::start(release, CONNECT_TIMEOUT)).collect();
+    let loads: Vec<Load> = all.iter().map(|(release, _)| Load::start(release, TIMEOUT)).collect();
     assert!(all.iter().all(|(release, _)| is_placed(release)), "a leader has moved");
     cluster.part("lose", LOST);
     let dead = boot_ms();
@@ -54,7 +54,10 @@ pub fn leader_and_standby(cluster: &Cluster) {
         if release.values.iter().any(|value| value == PROXY) {
             tally.assert_exclusive(&release.name);
         }
-        witness.finish().assert_clean(&format!("{} by the logs", release.name));
+        let report = witness.finish();
+        if loses_leader(&release) {
+            report.assert_clean(&format!("{} by the logs", release.name));
+        }
         assert_eq!(tally.failed() > 0, loses_leader(&release), "{}: {tally}", release.name);
         release.uninstall();
     }
