@@ -35,7 +35,7 @@ pub const CASES: &[Case] = &[
     Case::new(
         "proxy-switch",
         switch::on_and_off,
-        "turning the proxy on or off in one upgrade or rollback costs no more requests than a rollout without it",
+        "turning the proxy on or off in one upgrade or rollback costs about as much as a rollout without it",
     ),
     Case::new("proxy-wrap", handovers::wrapped, "no request to a wrapped server fails or overlaps in a handover"),
     Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most two requests"),

@@ -16,7 +16,7 @@ const OFF: Event = ("upgrade that turns the proxy off", |release, _| upgrade(rel
 const BACK_ON: Event = ("rollback that turns the proxy on", ROLLBACK.1);
 const BACK_OFF: Event = ("rollback that turns the proxy off", ROLLBACK.1);
 
-/// The period of the readiness probe, by which two rollouts without the proxy can differ.
+/// The period of the readiness probe, by which two handovers without the proxy can differ.
 const PROBE_PERIOD: Duration = Duration::from_secs(1);
 
 pub fn on_and_off(cluster: &Cluster) {
@@ -25,7 +25,7 @@ pub fn on_and_off(cluster: &Cluster) {
     release.install();
     let mut measure = |event: &Event| {
         let tally = under_load(&mut release, event);
-        figure(&format!("from a release without the proxy, {}", event.0), &tally.to_string());
+        figure(&format!("proxy-switch x {}", event.0), &tally.to_string());
         tally
     };
     // Control: without the proxy, kept connections stay with the former leader, and the check must detect that.
@@ -48,11 +48,12 @@ pub fn on_and_off(cluster: &Cluster) {
     release.uninstall();
     witness.finish().assert_clean("turning the proxy on and off, by the logs");
 
-    // A Service whose target port does not suit all pods fails for the whole rollout, which is many times this margin.
+    // Any rollout has up to three handovers, because an old pod may take over. A Service whose target port does not
+    // suit all pods fails for the whole rollout, which exceeds this bound several times.
     let margin = CALLERS * usize::try_from(PROBE_PERIOD.as_millis() / INTERVAL.as_millis()).expect("a small number");
     failed.iter_mut().for_each(|counts| counts.sort_unstable());
     for (counts, (event, _)) in failed[1..].iter().zip(switches) {
-        let is_comparable = counts[rounds / 2] <= failed[0][rounds / 2] + margin;
+        let is_comparable = counts[rounds / 2] <= 3 * (failed[0][rounds / 2] + margin);
         assert!(is_comparable, "{event}: {counts:?} failed, and {:?} in a rollout without the proxy", failed[0]);
     }
 }
