@@ -228,7 +228,7 @@ fn read(object: Value) -> Result<Stored, BackendFailure> {
             .unwrap_or(0),
         renewed_us: renewed.and_then(|time| u64::try_from(time.as_microsecond()).ok()).unwrap_or(0),
     };
-    Ok(Stored { object: uid.into(), version: object.to_string().into(), entry })
+    Ok(Stored { object: uid.into(), is_restored: renewed < created, version: object.to_string().into(), entry })
 }
 
 /// Writes `entry` into the Lease object, following client-go's conventions.

@@ -25,10 +25,12 @@ use crate::timing::Timing;
 pub use entry::{Call, Entry, Response, Stored, Version};
 use seen::{Seen, Step};
 
-/// The maximum number of responses per request. More would be needed only against a writer that never stops.
+/// The maximum number of responses in a row. More would be needed only against a writer that never stops.
 const MAX_RESPONSES: u8 = 8;
 /// The shortest pause before a call is repeated.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
+/// The time after a release for which lock checks use the watch, which spares the store a read from every standby.
+const WATCH_IS_FRESH_FOR: Duration = Duration::from_millis(100);
 
 /// The ID that matches a response to its call.
 pub type CallId = u64;
@@ -56,6 +58,8 @@ pub struct CasBackend {
     read: Seen,
     /// True if a write has met a conflict or has had no response, so that `seen` is probably out of date.
     must_read: bool,
+    /// The time until which `seen` answers a lock check without a read.
+    fresh_until: Moment,
     /// The largest token seen. It survives a deletion of the record.
     token: Token,
     /// The store's clock minus the local clock, in microseconds.
@@ -109,6 +113,7 @@ impl CasBackend {
             seen: Seen::Unknown,
             read: Seen::Unknown,
             must_read: false,
+            fresh_until: Moment::default(),
             token: 0,
             offset_us: None,
             last_grant: None,
@@ -129,7 +134,10 @@ impl CasBackend {
             return self.reply(now, task, Outcome::Survey { subscribers: None, list: None });
         }
         if let Some(older) = self.tasks.pop_back_if(|older| older.request.what.op() != Op::Release) {
-            self.reply(now, older, Outcome::Unsent);
+            // The next round can arrive just before the deadline, and must not hide the error.
+            let has_failed = older.failures > 0 || self.tasks.is_empty() && self.in_flight.len() > 1;
+            let outcome = if has_failed { Outcome::Failed(older.error) } else { Outcome::Unsent };
+            self.reply(now, older, outcome);
         }
         if self.tasks.is_empty() {
             // A slow write from the previous round of this leadership can still serve this one.
@@ -138,7 +146,7 @@ impl CasBackend {
                 _ => false,
             });
         }
-        self.last_grant.take_if(|_| task.request.what.op() == Op::Release);
+        self.last_grant.take_if(|_| task.request.what.op() != Op::Extend);
         self.tasks.push_back(task);
         self.handle_timeout(now);
     }
@@ -159,6 +167,10 @@ impl CasBackend {
         let outcome = match (response.inspect(|(_, time_us)| self.note_time(now, *time_us)), &sent.call) {
             (Ok((Response::Found(stored), _)), Call::Replace(_, entry)) if !entry.is_marker() => {
                 task.sent = sent.at;
+                if has(Bug::RecordCountsFromLastCall) {
+                    task.sent = self.in_flight.last().map_or(sent.at, |last| last.at);
+                }
+                self.in_flight.retain(|other| other.id > id);
                 self.attempted.retain(|version| !is_latest || *version == stored.version);
                 Some(self.note_written(now, &task, entry, stored))
             }
@@ -170,7 +182,8 @@ impl CasBackend {
             (Err(kind), _) if is_latest && !task.retries(kind) => Some(Outcome::Failed(kind)),
             (Err(kind), _) if is_latest => {
                 let pause = (MIN_PAUSE * (1 << task.failures.min(16))).min(self.timing.max_retry_pause());
-                task = Task { step_at: self.step_after(now, pause), failures: task.failures + 1, error: kind, ..task };
+                let step_at = self.step_after(now, pause);
+                task = Task { step_at, responses: 0, failures: task.failures + 1, error: kind, ..task };
                 None
             }
             // A later call has taken over.
@@ -184,15 +197,20 @@ impl CasBackend {
     }
 
     /// Handles a watch event; `None` means that the record was deleted. A stale event is safe, because it only makes a
-    /// write fail.
+    /// write fail. It is dropped if a response has shown a later renewal, because a failed write can be slow.
     pub fn handle_change(&mut self, now: Moment, stored: Option<Stored>) {
         if !self.tasks.is_empty() {
             self.deferred = Some(stored);
             return;
         }
+        if stored.as_ref().is_some_and(|stored| self.read.is_renewal_of(stored)) {
+            return;
+        }
         if has(Bug::RecordChangeIsIgnored) && self.last_grant.is_some() {
             return self.note(now, stored);
         }
+        // The core would take the smaller token of a stale event for a data rollback.
+        self.must_read |= stored.as_ref().is_some_and(|stored| stored.entry.token < self.token);
         let holder = stored.as_ref().map(|stored| stored.entry.holder.as_ref());
         match &self.last_grant {
             Some((owner, _)) if holder != Some(Some(owner)) => {
@@ -200,6 +218,7 @@ impl CasBackend {
             }
             None if holder.is_some_and(|holder| holder.is_none_or(Owner::is_reservation)) => {
                 self.actions.push_back(Action::Woken);
+                self.fresh_until = now + WATCH_IS_FRESH_FOR;
             }
             Some(_) | None => {}
         }
@@ -213,9 +232,8 @@ impl CasBackend {
             self.must_read |=
                 self.in_flight.last().is_some_and(|sent| sent.id == self.last_call && sent.call != Call::Read);
             if task.deadline <= now || task.responses >= MAX_RESPONSES {
-                self.in_flight.retain(|_| task.request.what.op() == Op::Extend);
                 let error = task.error;
-                self.reply(now, task, Outcome::Failed(error));
+                self.finish(now, task, Outcome::Failed(error));
                 continue;
             }
             match self.next_step(now, &task) {
@@ -291,9 +309,9 @@ impl CasBackend {
         now.as_micros().saturating_add_signed(self.offset_us.unwrap_or(0))
     }
 
-    /// Ends the first request, and with it the calls in flight.
+    /// Ends the first request, and with it the calls in flight, except those that can serve a leader's next round.
     fn finish(&mut self, now: Moment, task: Task, outcome: Outcome) {
-        self.in_flight.clear();
+        self.in_flight.retain(|_| self.last_grant.is_some());
         self.reply(now, task, outcome);
     }
 

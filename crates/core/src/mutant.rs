@@ -66,6 +66,12 @@ bugs! {
     RecordWithoutRetry
     RecordChangeIsIgnored
     RecordKeepsLateAcquire
+    RecordWaitsTwice
+    RecordQuarantineTwice
+    RecordReleasesBackup
+    RecordAlteredCounts
+    RecordIgnoresObject
+    RecordCountsFromLastCall
     ToldRunIsBelieved
     SilenceFailsAll
     ReleaseOnReplaced

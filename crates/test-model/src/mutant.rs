@@ -106,6 +106,12 @@ mutants! {
         RecordWithoutRetry: "a failed call to the API server waits for the next round",
         RecordChangeIsIgnored: "a leader continues after its watch shows that the Lease was cleared",
         RecordKeepsLateAcquire: "a release does not change the version that an acquire in flight expects",
+        RecordWaitsTwice: "a standby waits twice the Lease's duration",
+        RecordQuarantineTwice: "the quarantine of a new Lease lasts twice as long",
+        RecordReleasesBackup: "a former holder releases a Lease that was restored from a backup",
+        RecordAlteredCounts: "a write counts although a webhook has changed its duration or its time",
+        RecordIgnoresObject: "a restored Lease counts as unchanged since before its deletion",
+        RecordCountsFromLastCall: "the validity of a slow write is counted from a later call",
         RecordDeadlineFromReply: "the deadline on a Lease is counted from the reply",
     }
     World {

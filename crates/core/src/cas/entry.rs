@@ -28,6 +28,8 @@ pub struct Entry {
 pub struct Stored {
     /// The identity of the object, which changes when the record is deleted and restored.
     pub object: Arc<str>,
+    /// True if the content is older than the object, as after a restore from a backup.
+    pub is_restored: bool,
     /// The version.
     pub version: Version,
     /// The content.

@@ -64,7 +64,10 @@ impl CasBackend {
             }
             Seen::Found { stored, since, has_changed } => (stored.clone(), *since, *has_changed),
         };
-        let left = (since + stored.entry.expires_after()).since(now);
+        let mut left = (since + stored.entry.expires_after()).since(now);
+        if has(if stored.entry.is_marker() { Bug::RecordQuarantineTwice } else { Bug::RecordWaitsTwice }) {
+            left = (since + stored.entry.expires_after() * 2).since(now);
+        }
         match what {
             Operation::Acquire(claim) => self.acquire(now, stored, left, claim),
             Operation::Extend(claim) if self.may_extend(now, &stored.entry, claim) => self.claim(now, stored, claim),
@@ -75,13 +78,21 @@ impl CasBackend {
                 };
                 self.replace(now, stored.clone(), Entry { holder, duration, ..stored.entry })
             }
+            Operation::Check { .. } if task.responses > 0 || now < self.fresh_until && self.offset_us.is_some() => {
+                self.check_answer(now, &stored.entry, left)
+            }
+            Operation::Check { .. } => Step::Call(Call::Read),
             _ if task.responses == 0 => Step::Call(Call::Read),
-            Operation::Check { .. } => self.check_answer(now, &stored.entry, left),
             Operation::Observe { .. } => {
                 // A person reads the lock only once and must not be shown a dead leader, so also use the store's clock.
-                let by_clock = Duration::from_micros(self.time_us(now).saturating_sub(stored.entry.renewed_us));
+                // A time in the future is no better evidence than one in the past.
+                let by_clock = Duration::from_micros(self.time_us(now).abs_diff(stored.entry.renewed_us));
                 let age = if has_changed { now.since(since) } else { by_clock.max(now.since(since)) };
-                self.check_answer(now, &stored.entry, stored.entry.duration.saturating_sub(age).min(left))
+                let left = stored.entry.duration.saturating_sub(age).min(left);
+                if stored.entry.holder.as_ref().is_none_or(Owner::is_reservation) || stored.entry.is_marker() {
+                    return self.check_answer(now, &stored.entry, left);
+                }
+                Step::Done(self.answer(now, Verdict::Seen, &stored.entry, left))
             }
             Operation::Extend(_) => {
                 self.last_grant = None;
@@ -121,9 +132,11 @@ impl CasBackend {
         if has(Bug::RecordIsNotJudgedAgain) {
             is_free = true;
         }
+        // A repeated acquire may find its own write, whose response is slow or lost.
+        let is_repeated = stored.entry.holder.as_ref() == Some(&claim.owner) && stored.entry.token == claim.token;
         let verdict = if !is_free {
             if stored.entry.is_marker() { Verdict::Quarantined } else { Verdict::Held }
-        } else if claim.token <= stored.entry.token {
+        } else if claim.token <= stored.entry.token && !is_repeated {
             Verdict::Outdated
         } else {
             return self.claim(now, stored, claim);
@@ -140,13 +153,17 @@ impl CasBackend {
     }
 
     /// Returns true if a release must write: `owner` holds the record, or a write that is still in flight could replace
-    /// this version. The new version makes that write fail (rule 14).
+    /// this version. The new version makes that write fail (rule 14). A restored record has to expire instead, because
+    /// its holder may have had a successor.
     fn may_release(&self, stored: &Stored, owner: &Owner) -> bool {
         let is_holder = stored.entry.holder.as_ref() == Some(owner);
+        if has(Bug::RecordReleasesBackup) && is_holder {
+            return true;
+        }
         if has(Bug::RecordKeepsLateAcquire) {
             return is_holder;
         }
-        is_holder || self.attempted.contains(&stored.version)
+        is_holder && !stored.is_restored || self.attempted.contains(&stored.version)
     }
 
     fn claim(&mut self, now: Moment, stored: Stored, claim: &Claim) -> Step {
@@ -183,8 +200,11 @@ impl CasBackend {
         };
         // The write was modified on its way to the store, for example by an admission webhook. A leader needs only the
         // fields that exclude other replicas.
-        let excludes =
+        let mut excludes =
             entry.holder == sent.holder && entry.duration >= claim.ttl && entry.renewed_us == sent.renewed_us;
+        if has(Bug::RecordAlteredCounts) {
+            excludes = true;
+        }
         if !excludes || verdict == Verdict::Granted && entry.token != claim.token {
             self.altered_until = now + self.timing.ttl();
             return Outcome::Failed(Kind::Exact(Cause::Altered));
@@ -207,7 +227,8 @@ impl CasBackend {
             owner_token: owner.as_ref().and_then(Owner::identity).map(|_| entry.token),
             owner,
             left: Some(left),
-            token: entry.token,
+            // To the core, a removed token would be a data rollback, which costs the node its vote.
+            token: if entry.token == 0 { self.token } else { entry.token },
             over: 0,
             ttl: if entry.is_marker() { Duration::ZERO } else { entry.duration },
             time_us: self.time_us(now),

@@ -29,11 +29,20 @@ impl Seen {
         Self::Found { stored, since, has_changed }
     }
 
+    /// Returns true if this state is a later renewal by the holder of `old`.
+    pub(super) fn is_renewal_of(&self, old: &Stored) -> bool {
+        let Self::Found { stored: Stored { object, entry, .. }, .. } = self else { return false };
+        *object == old.object && entry.holder == old.entry.holder && entry.renewed_us > old.entry.renewed_us
+    }
+
     fn age_of(&self, new: &Stored) -> Option<(Moment, bool)> {
         let Self::Found { stored, since, has_changed } = self else { return None };
         let mut is_same = stored.object == new.object && stored.entry == new.entry;
         if has(Bug::RecordComparesVersions) {
             is_same = stored.version == new.version;
+        }
+        if has(Bug::RecordIgnoresObject) {
+            is_same = stored.entry == new.entry;
         }
         is_same.then_some((*since, *has_changed))
     }

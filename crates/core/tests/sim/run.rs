@@ -274,7 +274,7 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
             continue;
         }
         if mutant.component() == Component::Lease {
-            match (1..=MUTANT_SEEDS).find_map(|seed| lease::history(seed, Some(mutant)).1) {
+            match (1..=MUTANT_SEEDS).find_map(|seed| lease::failure(seed, mutant)) {
                 Some(message) => {
                     println!("| {text} | {component} | {} | at once | a Lease | {message} |", invariant(&message))
                 }

@@ -7,7 +7,7 @@ use redleader_core::name::Owner;
 
 use super::SECOND;
 
-const DURATION: Duration = Duration::from_secs(15);
+pub const DURATION: Duration = Duration::from_secs(15);
 const RETRY: u64 = 2 * SECOND;
 const RENEW_DEADLINE: u64 = 10 * SECOND;
 const REQUEST_TIMEOUT: u64 = 5 * SECOND;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use redleader_core::cas::{self, Call, CallId, CasBackend};
 use redleader_core::event::Event;
+use redleader_core::leadership::Belief;
 use redleader_core::moment::Moment;
 use redleader_core::name::{Identity, Owner};
 use redleader_core::reply::{Op, Operation, Outcome, Token};
@@ -16,6 +17,8 @@ use test_model::rng::Rng64;
 pub struct Replica {
     pub core: Core,
     pub backend: CasBackend,
+    /// The leadership after the last turn.
+    pub belief: Option<Belief>,
     round_timeout: Duration,
     /// The owner values of unanswered releases, oldest first.
     releasing: Vec<Owner>,
@@ -42,7 +45,13 @@ impl Replica {
             CoreConfig { identity: identity(slot), lock_config, guarded: false, app_grace: None, rank: 0, seed };
         let mut core = Core::new(config, now);
         core.recover_lock(Some([u8::try_from(slot).unwrap(); 8]), Some(dead_holder));
-        Self { core, backend: CasBackend::new(timing), round_timeout: timing.round_timeout(), releasing: vec![] }
+        Self {
+            core,
+            backend: CasBackend::new(timing),
+            belief: None,
+            round_timeout: timing.round_timeout(),
+            releasing: vec![],
+        }
     }
 
     pub fn poll_timeout(&self) -> Option<Moment> {
@@ -71,7 +80,10 @@ impl Replica {
                     turn.released.extend(owner.filter(|_| matches!(reply.outcome, Outcome::Released { .. })));
                     self.core.handle_reply(now, reply);
                 }
-                None => return turn,
+                None => {
+                    self.belief = self.core.leadership().belief;
+                    return turn;
+                }
             }
         }
     }

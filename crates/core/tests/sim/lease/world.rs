@@ -1,41 +1,27 @@
 //! Replicas and client-go contend for one Lease, with separate clocks and a network that drops and delays messages.
+//! Every step checks mutual exclusion and token order, and measures the time without a working leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use redleader_core::DeadHolder;
 use redleader_core::cas::{Call, Entry, Response, Stored};
-use redleader_core::event::StepDown;
 use redleader_core::moment::Moment;
 use redleader_core::name::Owner;
-use redleader_core::reply::Token;
+use redleader_core::reply::{Kind, Token};
 use redleader_core::request::Request;
 use redleader_core::timing::{Timing, TimingConfig};
-
-use super::SECOND;
-use super::client_go::{ClientGo, compared_fields};
-use super::replica::{Replica, identity};
-use test_model::api_server::{Object, Rejection, Server};
+use test_model::api_server::{Faults, Server};
 use test_model::clock::Clock;
+use test_model::figures::setting;
 use test_model::rng::Rng64;
 
-/// The end of fault injection. There must be a leader at `END`.
-const FAULTS_END: u64 = 600 * SECOND;
-const END: u64 = FAULTS_END + 120 * SECOND;
-const EPOCH: u64 = 1_700_000_000 * SECOND;
-/// The time that a leader on a fast network needs to notice a cleared Lease: a watch, an extend, a conflict and a read.
-const NOTICED_WITHIN: u64 = SECOND / 4;
+use super::client_go::ClientGo;
+use super::replica::Replica;
+use super::timers::Timers;
+use super::{SECOND, Verdict, ensure};
 
-/// The contenders and faults of a world.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// Only redleader contends, and the Lease is occasionally deleted.
-    Alone,
-    /// Client-go contends too.
-    Mixed,
-    /// The only fault is a cleared holder, as caused by the late release of client-go v0.34 to v0.37.
-    Cleared,
-}
+const EPOCH: u64 = 1_700_000_000 * SECOND;
 
 enum Process {
     Redleader(Box<Replica>),
@@ -43,301 +29,360 @@ enum Process {
     Dead,
 }
 
-struct Slot {
+pub struct Slot {
     process: Process,
     generation: u64,
-    clock: Clock,
+    pub clock: Clock,
+    /// True for a process wrapper, and false for a sidecar.
+    pub is_wrapper: bool,
     paused_until: u64,
-    cut_until: u64,
+    pub cut_until: u64,
     /// The arrival time of the last watch event, which keeps the events in order.
-    last_watch_event: u64,
+    pub last_watch_event: u64,
     timer: u64,
     /// The time until which the work or app relies on the leadership.
     leads_until: u64,
+    /// The time until which `/readyz` returns 200, or returned it last.
+    ready_until: u64,
 }
 
-enum Event {
-    Fault,
+/// A call on its way to the server.
+#[derive(Debug)]
+pub struct Message {
+    pub slot: usize,
+    pub generation: u64,
+    pub id: u64,
+    pub call: Call,
+}
+
+#[derive(Debug)]
+pub enum Event {
     Start(usize),
-    /// A call arrives at the server. The fields are the slot, its generation, the call's id and the call.
-    Call(usize, u64, u64, Call),
+    Arrive(Message),
+    Apply(Message),
+    /// An input for a slot, if its process still has this generation.
     Input(usize, u64, Input),
 }
 
-enum Input {
+#[derive(Debug)]
+pub enum Input {
     Timer,
-    Response(u64, Response),
+    Response(u64, Result<Response, Kind>),
+    /// The API client's timeout for a call.
+    Timeout(u64),
     Change(Option<Stored>),
     Request(Request),
 }
 
 pub struct World {
-    kind: Kind,
-    /// True for the mutant whose PUT omits the uid.
-    pub omits_uid: bool,
-    rng: Rng64,
+    pub timers: Timers,
     timing: Timing,
-    /// The share of lost messages, in thousandths. The same share is delayed.
-    message_fault_permille: u64,
+    pub rng: Rng64,
     pub now: u64,
     pub steps: u64,
     events: BTreeMap<(u64, u64), Event>,
     scheduled: u64,
-    server: Server<Entry>,
-    slots: Vec<Slot>,
-    ours: usize,
+    is_traced: bool,
+    /// The slots of redleader, followed by those of client-go.
+    pub slots: Vec<Slot>,
+    pub ours: usize,
+
+    pub server: Server<Entry>,
+    pub created_us: u64,
+    pub faults: Faults,
+    /// The calls that a stopped server has yet to read.
+    pub stalled: Vec<Message>,
+    /// The API server's clock at the start of the world.
+    pub epoch: u64,
+    /// True for the mutant whose PUT omits the uid.
+    pub omits_uid: bool,
+    /// The share of lost messages, in thousandths. The same share is delayed.
+    pub message_fault_permille: u64,
+    /// The time that each message takes in addition to the healthy latency.
+    pub extra_latency: u64,
+
     token: Token,
-    released: BTreeSet<Owner>,
-    cleared_at: u64,
+    pub released: BTreeSet<Owner>,
     pub leaderships: u64,
+    /// The number of writes that changed the Lease.
+    pub writes: u64,
+    /// The time at which a process last sent a write.
+    pub write_sent_at: u64,
+    /// The end of the last effect of a fault so far, such as a pause or a delayed message.
+    pub disturbed_until: u64,
+    /// The time until which two leaders are expected, because the holder was cleared.
+    pub excused_until: u64,
+    measured_from: u64,
+    longest_gap: u64,
 }
 
-type Verdict = Result<(), String>;
-
 impl World {
-    pub fn new(seed: u64) -> Self {
-        let mut rng = Rng64::new(seed);
-        let kind = rng.pick(&[Kind::Alone, Kind::Alone, Kind::Mixed, Kind::Mixed, Kind::Cleared]);
-        let config = TimingConfig::with_ttl(Duration::from_secs(rng.pick(&[5, 15, 15]))).for_lease();
-        let (ours, theirs) = (rng.between(2, 4), if kind == Kind::Alone { 0 } else { rng.between(1, 2) });
-        let slot = |_| Slot {
+    /// Creates a world without a Lease, in which no process runs yet.
+    pub fn new(rng: Rng64, timers: Timers, ours: usize, theirs: usize) -> Self {
+        let slot = |at| Slot {
             process: Process::Dead,
             generation: 0,
-            clock: Clock::new(rng.between(100, 1000) * SECOND, rng.pick(&[-45_000, 0, 45_000])),
+            clock: Clock::new(100 * SECOND * (at as u64 + 1), 0),
+            is_wrapper: at % 2 == 1,
             paused_until: 0,
             cut_until: 0,
             last_watch_event: 0,
             timer: 0,
             leads_until: 0,
+            ready_until: 0,
         };
         Self {
-            kind,
-            omits_uid: false,
-            slots: (0..ours + theirs).map(slot).collect(),
-            message_fault_permille: if kind == Kind::Cleared { 0 } else { rng.pick(&[0, 20, 150]) },
+            timers,
+            timing: Timing::new(&TimingConfig::with_ttl(Duration::from_micros(timers.ttl)).for_lease()).unwrap(),
             rng,
-            timing: Timing::new(&config).unwrap(),
             now: 0,
             steps: 0,
             events: BTreeMap::new(),
             scheduled: 0,
+            is_traced: setting("SEED").is_some() && setting("LINES").is_some(),
+            slots: (0..ours + theirs).map(slot).collect(),
+            ours,
             server: Server::new(),
-            ours: usize::try_from(ours).unwrap(),
+            created_us: 0,
+            faults: Faults::default(),
+            stalled: Vec::new(),
+            epoch: EPOCH,
+            omits_uid: false,
+            message_fault_permille: 0,
+            extra_latency: 0,
             token: 0,
             released: BTreeSet::new(),
-            cleared_at: 0,
             leaderships: 0,
+            writes: 0,
+            write_sent_at: 0,
+            disturbed_until: 0,
+            excused_until: 0,
+            measured_from: 0,
+            longest_gap: 0,
         }
     }
 
-    /// Runs the whole history, or stops at the first violation.
-    pub fn run(&mut self) -> Verdict {
-        (0..self.slots.len()).for_each(|slot| self.restart(slot));
-        self.schedule(0, Event::Fault);
-        while let Some(((at, _), event)) = self.events.pop_first().filter(|((at, _), _)| *at < END) {
+    /// Runs for `time`, or stops at the first violation.
+    pub fn run_for(&mut self, time: u64) -> Verdict {
+        self.run_until(time, |_| false)
+    }
+
+    /// Runs until `is_done` returns true, and for at most `time`.
+    pub fn run_until(&mut self, time: u64, is_done: impl Fn(&Self) -> bool) -> Verdict {
+        let end = self.now + time;
+        while !is_done(self) {
+            let Some(next) = self.events.first_entry().filter(|next| next.key().0 <= end) else {
+                self.now = end;
+                break;
+            };
+            let ((at, _), event) = next.remove_entry();
             (self.now, self.steps) = (at, self.steps + 1);
+            self.trace(&event);
             match event {
-                Event::Fault => self.fault(),
                 Event::Start(slot) => self.start(slot),
-                Event::Call(slot, generation, id, call) => self.serve(slot, generation, id, call)?,
+                Event::Arrive(message) => self.admit(message),
+                Event::Apply(message) => self.apply(&message)?,
                 Event::Input(slot, generation, input) if generation == self.slots[slot].generation => {
-                    self.feed(slot, input)?
+                    self.feed(slot, input)?;
+                    self.check_exclusion()?;
                 }
                 Event::Input(..) => {}
             }
-            self.check_exclusion()?;
-        }
-        ensure(self.leader().is_some(), || "no leader, though nothing has been wrong for long".to_owned())
-    }
-
-    fn schedule(&mut self, at: u64, event: Event) {
-        self.scheduled += 1;
-        self.events.insert((at, self.scheduled), event);
-    }
-
-    fn input(&mut self, at: u64, slot: usize, input: Input) {
-        self.schedule(at, Event::Input(slot, self.slots[slot].generation, input));
-    }
-
-    /// Returns the arrival time of a message from or to a slot, or `None` if it is lost.
-    fn arrival(&mut self, slot: usize) -> Option<u64> {
-        let message_fault_permille = if self.now < FAULTS_END { self.message_fault_permille } else { 0 };
-        let most =
-            if self.rng.permille(message_fault_permille) { self.rng.pick(&[5, 5, 40]) * SECOND } else { SECOND / 50 };
-        let is_lost = self.now < self.slots[slot].cut_until || self.rng.permille(message_fault_permille);
-        (!is_lost).then(|| self.now + self.rng.between(500, most))
-    }
-
-    fn leader(&self) -> Option<usize> {
-        self.slots.iter().position(|slot| self.now < slot.leads_until)
-    }
-
-    fn check_exclusion(&self) -> Verdict {
-        let leaders: Vec<_> = (0..self.slots.len()).filter(|at| self.now < self.slots[*at].leads_until).collect();
-        // An overlap between two client-go processes is not redleader's failure.
-        let is_overlap = leaders.len() > 1 && leaders[0] < self.ours;
-        ensure(!is_overlap || self.now < self.cleared_at + NOTICED_WITHIN, || format!("{leaders:?} all believe"))
-    }
-
-    fn restart(&mut self, slot: usize) {
-        // Only the app of a sidecar outlives its process.
-        if slot % 2 == 1 || slot >= self.ours {
-            self.slots[slot].leads_until = 0;
-        }
-        (self.slots[slot].process, self.slots[slot].generation) = (Process::Dead, self.slots[slot].generation + 1);
-        let at = self.now + self.rng.between(1, 3) * self.rng.pick(&[SECOND / 10, SECOND, 10 * SECOND]);
-        self.schedule(at, Event::Start(slot));
-    }
-
-    fn start(&mut self, slot: usize) {
-        let now = Moment::from_micros(self.slots[slot].clock.read(self.now));
-        let dead_holder =
-            if slot % 2 == 1 { DeadHolder::Wrapper } else { DeadHolder::Sidecar { min_tenure: self.timing.ttl() } };
-        self.slots[slot].process = if slot < self.ours {
-            Process::Redleader(Box::new(Replica::new(slot, &self.timing, dead_holder, now, self.rng.next())))
-        } else {
-            Process::Go(ClientGo::new(&format!("go-{slot}")))
-        };
-        self.input(self.now, slot, Input::Timer);
-    }
-
-    fn fault(&mut self) {
-        let next = self.now + self.rng.between(1, 20 * SECOND);
-        if next < FAULTS_END {
-            self.schedule(next, Event::Fault);
-        }
-        let anyone = self.rng.index(self.slots.len());
-        let slot = self.leader().filter(|_| self.rng.permille(700)).unwrap_or(anyone);
-        let (until, cooldown) = (self.now + self.rng.between(1, 25 * SECOND), Duration::from_secs(5));
-        match self.rng.between(0, 7) {
-            _ if self.kind == Kind::Cleared => self.clear(),
-            0 | 1 => self.slots[slot].cut_until = until,
-            // Only our replicas are paused: client-go still considers itself the leader after a pause of any length.
-            2 if slot < self.ours => self.slots[slot].paused_until = until,
-            3 if !matches!(self.slots[slot].process, Process::Dead) => self.restart(slot),
-            4 => self.input(self.now, slot, Input::Request(Request::Resign { reason: StepDown::Resign, cooldown })),
-            5 => self.input(self.now, slot, Input::Request(Request::HandOver { to: identity(anyone), cooldown })),
-            6 | 7 if self.kind == Kind::Alone && self.server.delete().is_ok() => self.recreate(),
-            _ => {}
-        }
-    }
-
-    /// Notifies the watches of a deletion, which a GitOps tool sometimes follows with an empty Lease.
-    fn recreate(&mut self) {
-        self.notify_watches();
-        if self.rng.permille(300) {
-            let blank = Entry { holder: None, duration: Duration::from_secs(15), token: 0, renewed_us: 0 };
-            self.server.create(blank).unwrap();
-            self.notify_watches();
-        }
-    }
-
-    fn clear(&mut self) {
-        let Some(Object { uid, version, content }) = self.server.get().ok() else { return };
-        // Skip a client-go holder, which would keep leading for 10 s.
-        if content.holder.as_ref().is_some_and(|holder| holder.identity().is_some()) {
-            self.server.replace(Some(uid), version, Entry { holder: None, ..content }).unwrap();
-            self.cleared_at = self.now;
-            self.notify_watches();
-        }
-    }
-
-    fn notify_watches(&mut self) {
-        for slot in 0..self.ours {
-            let Some(at) = self.arrival(slot) else { continue };
-            self.slots[slot].last_watch_event = self.slots[slot].last_watch_event.max(at);
-            self.input(self.slots[slot].last_watch_event, slot, Input::Change(self.server.get().ok().map(stored)));
-        }
-    }
-
-    fn serve(&mut self, slot: usize, generation: u64, id: u64, call: Call) -> Verdict {
-        let before = self.server.get().ok();
-        let result = match call {
-            Call::Read => self.server.get(),
-            Call::Create(entry) => self.server.create(entry),
-            Call::Replace(version, entry) => {
-                let (uid, version) = version.split_once('/').unwrap();
-                self.server.replace(uid.parse().ok().filter(|_| !self.omits_uid), version.parse().unwrap(), entry)
-            }
-        };
-        if let Some(Object { content, .. }) = self.server.get().ok().filter(|after| before.as_ref() != Some(after)) {
-            let is_space_or_invisible =
-                slot < self.ours && before.is_some_and(|it| compared_fields(&it.content) == compared_fields(&content));
-            ensure(!is_space_or_invisible, || format!("client-go cannot see the write of {content:?}"))?;
-            let again = content.holder.filter(|holder| self.released.contains(holder) && !self.omits_uid);
-            ensure(again.is_none(), || format!("the Lease has {again:?} again after its release"))?;
-            self.notify_watches();
-        }
-        let response = match result {
-            Ok(object) => Response::Found(stored(object)),
-            Err(Rejection::Missing) => Response::Missing,
-            Err(Rejection::Conflict) => Response::Conflict,
-        };
-        if let Some(at) = self.arrival(slot) {
-            self.schedule(at, Event::Input(slot, generation, Input::Response(id, response)));
         }
         Ok(())
     }
 
+    /// Prints a line of the timeline, if `SEED` and `LINES` are set.
+    pub fn trace(&self, what: &dyn std::fmt::Debug) {
+        if self.is_traced {
+            println!("{:>10} µs  {what:?}", self.now);
+        }
+    }
+
+    /// Returns the slot whose `/readyz` returns 200.
+    pub fn leader(&self) -> Option<usize> {
+        self.slots.iter().position(|slot| self.now < slot.ready_until)
+    }
+
+    /// Restarts the measurement of gaps.
+    pub fn measure_from_now(&mut self) {
+        (self.measured_from, self.longest_gap) = (self.now, 0);
+    }
+
+    /// Returns the longest time without a working leader since the measurement began, including a current gap.
+    pub fn gap(&self) -> u64 {
+        let ready_until = self.slots.iter().map(|slot| slot.ready_until).fold(self.measured_from, u64::max);
+        self.longest_gap.max(self.now.saturating_sub(ready_until))
+    }
+
+    /// Returns the API server's time.
+    pub fn wall(&self) -> u64 {
+        self.epoch + self.now
+    }
+
+    pub fn is_running(&self, slot: usize) -> bool {
+        !matches!(self.slots[slot].process, Process::Dead)
+    }
+
+    pub fn kill(&mut self, at: usize) {
+        self.set_ready(at, 0);
+        let slot = &mut self.slots[at];
+        // Only the app of a sidecar outlives its process.
+        if slot.is_wrapper || at >= self.ours {
+            slot.leads_until = 0;
+        }
+        (slot.process, slot.generation) = (Process::Dead, slot.generation + 1);
+    }
+
+    pub fn start_after(&mut self, slot: usize, delay: u64) {
+        self.disturb(self.now + delay);
+        self.schedule(self.now + delay, Event::Start(slot));
+    }
+
+    pub fn pause(&mut self, slot: usize, time: u64) {
+        self.set_ready(slot, 0);
+        self.disturb(self.now + time);
+        self.slots[slot].paused_until = self.now + time;
+        self.input(self.now + time, slot, Input::Timer);
+    }
+
+    pub fn partition(&mut self, slot: usize, time: u64) {
+        self.disturb(self.now + time);
+        self.slots[slot].cut_until = self.now + time;
+    }
+
+    /// Loses the replies that are on their way.
+    pub fn drop_replies(&mut self) {
+        self.events.retain(|_, event| !matches!(event, Event::Input(_, _, Input::Response(..))));
+    }
+
+    pub fn request(&mut self, slot: usize, request: Request) {
+        self.input(self.now, slot, Input::Request(request));
+    }
+
+    pub fn disturb(&mut self, until: u64) {
+        self.disturbed_until = self.disturbed_until.max(until);
+    }
+
+    pub fn schedule(&mut self, at: u64, event: Event) {
+        self.scheduled += 1;
+        self.events.insert((at, self.scheduled), event);
+    }
+
+    pub fn input(&mut self, at: u64, slot: usize, input: Input) {
+        self.schedule(at, Event::Input(slot, self.slots[slot].generation, input));
+    }
+
+    /// Returns the arrival time of a message from or to a slot that is sent after `delay`, or `None` if it is lost.
+    pub fn arrival(&mut self, slot: usize, mut delay: u64) -> Option<u64> {
+        if self.now < self.slots[slot].cut_until || self.rng.permille(self.message_fault_permille) {
+            return None;
+        }
+        if self.rng.permille(self.message_fault_permille) {
+            let most = self.rng.pick(&[5, 5, 40]) * SECOND;
+            delay += self.rng.between(0, most);
+        }
+        let at = self.now + delay + self.extra_latency + self.rng.between(500, self.timers.round_trip / 2);
+        if delay > 0 {
+            self.disturb(at);
+        }
+        Some(at)
+    }
+
+    fn set_ready(&mut self, slot: usize, until: u64) {
+        self.longest_gap = self.gap();
+        let ready_until = &mut self.slots[slot].ready_until;
+        *ready_until = if self.now < until { until } else { self.now.min(*ready_until) };
+    }
+
+    fn check_exclusion(&self) -> Verdict {
+        let leaders = || (0..self.slots.len()).filter(|at| self.now < self.slots[*at].leads_until);
+        // An overlap between two client-go processes is not redleader's failure.
+        let is_overlap = leaders().count() > 1 && leaders().any(|at| at < self.ours);
+        ensure(!is_overlap || self.now < self.excused_until, || format!("{:?} all believe", Vec::from_iter(leaders())))
+    }
+
+    fn start(&mut self, at: usize) {
+        let slot = &mut self.slots[at];
+        let now = Moment::from_micros(slot.clock.read(self.now));
+        let dead_holder =
+            if slot.is_wrapper { DeadHolder::Wrapper } else { DeadHolder::Sidecar { min_tenure: self.timing.ttl() } };
+        slot.generation += 1;
+        slot.process = if at < self.ours {
+            Process::Redleader(Box::new(Replica::new(at, &self.timing, dead_holder, now, self.rng.next())))
+        } else {
+            Process::Go(ClientGo::new(&format!("go-{at}")))
+        };
+        self.input(self.now, at, Input::Timer);
+    }
+
     fn feed(&mut self, at: usize, input: Input) -> Verdict {
+        // Each process knows the server's clock to within a second.
+        let wall = self.wall() + at as u64 * SECOND / 5;
         let slot = &mut self.slots[at];
         if self.now < slot.paused_until {
             let until = slot.paused_until;
             self.input(until, at, input);
             return Ok(());
         }
-        // Each process knows the server's clock to within a second.
-        let (local_time, wall) = (slot.clock.read(self.now), EPOCH + self.now + at as u64 * SECOND / 5);
+        let local_time = slot.clock.read(self.now);
         let now = Moment::from_micros(local_time);
-        let (calls, due) = match &mut slot.process {
+        let (calls, due, ready_until) = match &mut slot.process {
             Process::Dead => return Ok(()),
             Process::Go(peer) => {
                 let call = match input {
-                    Input::Response(id, response) if id == peer.calls => peer.handle(local_time, wall, response),
+                    // An error ends the try, as a conflict does.
+                    Input::Response(id, response) if id == peer.calls => {
+                        peer.handle(local_time, wall, response.unwrap_or(Response::Conflict))
+                    }
                     _ => (peer.next_try <= local_time).then(|| peer.begin(local_time)),
                 };
                 slot.leads_until = slot.clock.when(peer.leads_until);
-                (Vec::from_iter(call.map(|call| (peer.calls, call))), Some(peer.next_try))
+                (Vec::from_iter(call.map(|call| (peer.calls, call))), Some(peer.next_try), slot.leads_until)
             }
             Process::Redleader(replica) => {
-                let was_leading = replica.core.leadership().belief.is_some();
+                let was_leading = replica.belief.is_some();
                 match input {
                     Input::Timer => {}
-                    Input::Response(id, response) => replica.backend.handle_response(now, id, Ok((response, wall))),
+                    Input::Timeout(id) if !replica.backend.awaits(id) => return Ok(()),
+                    Input::Timeout(id) => replica.backend.handle_response(now, id, Err(Kind::Timeout)),
+                    Input::Response(id, it) => replica.backend.handle_response(now, id, it.map(|it| (it, wall))),
                     Input::Change(stored) => replica.backend.handle_change(now, stored),
                     Input::Request(request) => replica.core.handle_request(now, &request),
                 }
                 let turn = replica.turn(now, &mut self.rng);
-                let belief = replica.core.leadership().belief;
+                let (belief, when) = (replica.belief.as_ref(), |moment: Moment| slot.clock.when(moment.as_micros()));
                 // An app relies on the last answer of a dead process until the restarted process leads.
                 if was_leading || belief.is_some() {
-                    slot.leads_until = belief.map_or(0, |belief| slot.clock.when(belief.deadline.as_micros()));
+                    slot.leads_until = belief.map_or(0, |belief| when(belief.deadline));
                 }
                 if let Some(token) = turn.elected {
                     ensure(token > self.token, || format!("token {token} after token {}", self.token))?;
                     (self.token, self.leaderships) = (token, self.leaderships + 1);
                 }
                 self.released.extend(turn.released);
-                (turn.calls, replica.poll_timeout().map(Moment::as_micros))
+                let ready_until = belief.filter(|it| it.over(now).is_none()).map_or(0, |it| when(it.work_until));
+                (turn.calls, replica.poll_timeout().map(Moment::as_micros), ready_until)
             }
         };
-        let (generation, due) = (slot.generation, due.map(|due| slot.clock.when(due).max(self.now + 1)));
+        let due = due.map(|due| slot.clock.when(due).max(self.now + 1));
         if let Some(due) = due.filter(|due| std::mem::replace(&mut slot.timer, *due) != *due) {
             self.input(due, at, Input::Timer);
         }
-        for (id, call) in calls {
-            if let Some(arrival) = self.arrival(at) {
-                self.schedule(arrival, Event::Call(at, generation, id, call));
-            }
-        }
+        self.set_ready(at, ready_until);
+        calls.into_iter().for_each(|(id, call)| self.send(at, id, call));
         Ok(())
     }
-}
 
-fn stored(Object { uid, version, content }: Object<Entry>) -> Stored {
-    Stored { object: uid.to_string().into(), version: format!("{uid}/{version}").into(), entry: content }
-}
-
-fn ensure(holds: bool, message: impl FnOnce() -> String) -> Verdict {
-    if holds { Ok(()) } else { Err(message()) }
+    fn send(&mut self, slot: usize, id: u64, call: Call) {
+        if call != Call::Read {
+            self.write_sent_at = self.now;
+        }
+        if slot < self.ours {
+            self.input(self.now + self.timers.node_timeout() * 18 / 10, slot, Input::Timeout(id));
+        }
+        if let Some(at) = self.arrival(slot, 0) {
+            self.schedule(at, Event::Arrive(Message { slot, generation: self.slots[slot].generation, id, call }));
+        }
+    }
 }
