@@ -32,7 +32,8 @@ async fn show(config: StatusConfig) -> io::Result<CommandOutput> {
     let mut reader = LockReader::start(target)?;
     loop {
         let next = clock::now() + WATCH_EVERY;
-        let (seen, replica) = tokio::join!(reader.observe(None), replica(control.as_ref(), lock.as_str()));
+        let (mut seen, replica) = tokio::join!(reader.observe(None), replica(control.as_ref(), lock.as_str()));
+        add_local_quarantine(&mut seen, replica.as_ref());
         let page = page(lock.as_str(), &seen, replica, output);
         if !watch {
             return Ok(page);
@@ -50,6 +51,18 @@ async fn show(config: StatusConfig) -> io::Result<CommandOutput> {
 /// Returns the local replica's report, if there is a local replica for this lock.
 async fn replica(control: Option<&ControlAddress>, lock: &str) -> Option<serde_json::Value> {
     control::leader(control?).await.ok().filter(|report| report["lock"] == lock)
+}
+
+/// Shows the local replica's wait for each node of an unheld lock. That replica may have seen a loss of data of which
+/// the node has no record (protocol rules 9 and 21).
+fn add_local_quarantine(seen: &mut Observation, replica: Option<&serde_json::Value>) {
+    let local = replica.filter(|_| seen.holder().is_none()).and_then(|report| report["nodes"].as_array());
+    for node in seen.nodes.iter_mut().filter(|node| matches!(node.vote, Vote::Free | Vote::Quarantined)) {
+        let view = local.into_iter().flatten().find(|view| view["node"] == node.node.as_str());
+        if let Some(ms @ 1..) = view.and_then(|view| view["quarantineMs"].as_u64()) {
+            (node.vote, node.left) = (Vote::Quarantined, node.left.max(Some(Duration::from_millis(ms))));
+        }
+    }
 }
 
 fn page(lock: &str, seen: &Observation, replica: Option<serde_json::Value>, output: Output) -> CommandOutput {

@@ -173,7 +173,11 @@ impl Log {
                 warn!(%lock, node = nodes[*node], reason, "refilled on a node");
             }
             Event::NodeQuarantined { node, left } => {
-                let reason = "new to this lock, restarted, promoted or restored: it may have forgotten a grant";
+                let reason = if self.lock_config.timing.exceeds_quarantine(*left) {
+                    super::watch::LONG_TTL_LOST
+                } else {
+                    "new to this lock, restarted, promoted or restored: it may have forgotten a grant"
+                };
                 info!(%lock, node = nodes[*node], reason, elapsed_ms = 0, left_ms = millis(*left), "node in quarantine");
             }
             Event::ClockStepped { node } => {

@@ -16,6 +16,10 @@ use redleader_core::event::Event;
 use redleader_core::leadership::{Belief, Leadership, StandBack};
 use redleader_core::reply::Answer;
 
+/// The reason for a wait that exceeds the quarantine (protocol rule 21).
+pub(super) const LONG_TTL_LOST: &str =
+    "a lock with a longer TTL was deleted or lost, and its holder may still be working";
+
 /// The state behind a watch: the core of an election, or a fixed value in tests.
 #[doc(hidden)]
 pub trait View: Debug + Send {
@@ -26,6 +30,10 @@ pub trait View: Debug + Send {
     /// Returns the cooldown or delay during which this replica leaves a free lock to others, if any.
     fn stand_back(&self, _now: Moment) -> Option<StandBack> {
         None
+    }
+    /// Returns true if a wait of `left` is longer than this replica's own quarantine.
+    fn exceeds_quarantine(&self, _left: Duration) -> bool {
+        false
     }
     /// Delays any release of the lock until `until`.
     fn promise(&mut self, _until: Moment) {}
@@ -42,6 +50,10 @@ impl View for Core {
 
     fn stand_back(&self, now: Moment) -> Option<StandBack> {
         self.cooldown_at(now)
+    }
+
+    fn exceeds_quarantine(&self, left: Duration) -> bool {
+        self.timing().exceeds_quarantine(left)
     }
 
     fn promise(&mut self, until: Moment) {
@@ -162,8 +174,16 @@ impl Watch {
 
     /// Returns a one-line description of the replica's state and its cause. This is the body of `/readyz`.
     pub(crate) fn reason(&self, leadership: &Leadership, now: Moment) -> String {
-        let reason = leadership.reason(now);
+        let mut reason = leadership.reason(now);
         let could_campaign = leadership.belief(now).is_none() && !leadership.draining;
+        if could_campaign
+            && leadership.holder(now).is_none()
+            && let Some(left) = leadership.quarantine_left(now)
+            && self.shared.latest().view.exceeds_quarantine(left)
+        {
+            let state = leadership.state(now).as_str();
+            reason = format!("{state}: in quarantine for {:.1} s more: {LONG_TTL_LOST}", left.as_secs_f64());
+        }
         match could_campaign.then(|| self.stand_back()).flatten() {
             Some(stand_back) => format!("{reason}; {stand_back}"),
             None => reason,

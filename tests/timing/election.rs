@@ -73,3 +73,49 @@ fn log_readyz_and_status_report_the_remaining_quarantine() {
         assert_left(number_after(row, "quarantined").expect(text));
     }
 }
+
+#[test]
+fn log_readyz_and_status_report_the_wait_after_a_stray_key_was_flushed() {
+    const REASON: &str = "a lock with a longer TTL was deleted or lost";
+    // Ten TTLs of 4 s, plus the clock margin.
+    const WAIT_MS: u64 = 44_000;
+    let servers = Servers::start(3);
+    servers.iter().for_each(|server| _ = server.cli(&["SET", LOCK, "x", "EX", "3600"]));
+    let timing = ["--ttl", "4s", "--node-timeout", "800ms"];
+    let replica = ReplicaOptions::new(LOCK, "a", &servers.urls()).args(timing).start();
+    replica.wait_for_message("node in quarantine", 3, PATIENCE);
+    // A flush at the very start of a quarantine cannot be told from an unlock.
+    eventually("the first quarantine is under way", PATIENCE, || {
+        let left = replica.leader_json()["nodes"][0]["quarantineMs"].as_u64()?;
+        (left < 3000).then_some(())
+    });
+    let flushed = boot_ms();
+    servers.iter().for_each(|server| _ = server.cli(&["FLUSHALL"]));
+    for address in servers.addresses() {
+        let line = replica.wait_for_log("the long wait", PATIENCE, |line| {
+            line.text("node") == address && line.text("reason").contains(REASON)
+        });
+        assert_eq!((line.message(), line.number("left_ms")), ("node in quarantine", Some(WAIT_MS)));
+    }
+    let assert_left = |text: &str| {
+        let (_, rest) = text.split_once("in quarantine for ").expect(text);
+        let seconds: f64 = rest.split_whitespace().next().unwrap().parse().expect(text);
+        let passed = (boot_ms() - flushed) as f64 / 1000.0;
+        assert!((44.0 - passed - 0.1..=44.1).contains(&seconds) && text.contains(REASON), "after {passed} s: {text}");
+    };
+    assert_left(&eventually("/readyz gives the reason", PATIENCE, || {
+        Some(replica.readyz().1).filter(|reason| reason.contains(REASON))
+    }));
+
+    // The nodes consider the lock free when their own quarantine has ended.
+    let urls = servers.urls().join(",");
+    let status = |control: &str| {
+        let mut status = Command::new(binary());
+        status.args(["status", "--control", control, "--lock", LOCK, "--redis", &urls]).args(timing);
+        run("status", status, PATIENCE).stdout
+    };
+    eventually("the nodes' quarantine ends", PATIENCE, || status("off").contains("the lock is free").then_some(()));
+    let text = status(&replica.control()).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(text.contains("leader none: Redis nodes in quarantine for "), "{text}");
+    assert_left(&text);
+}

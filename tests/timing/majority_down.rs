@@ -3,7 +3,8 @@
 use test_support::candidates::{Candidates, Led, PATIENCE, SETS};
 use test_support::locker::ms;
 use test_support::{
-    Data, Mode, Proxy, Replica, Servers, Timers, assert_safe, boot_ms, eventually, stays_true, with_timers,
+    Data, Mode, Proxy, Replica, Server, Servers, Timers, assert_safe, boot_ms, eventually, stays_true, with_timers,
+    with_timers_from,
 };
 
 #[test]
@@ -22,6 +23,24 @@ fn a_partitioned_majority_ends_leadership_until_it_is_back() {
             timers.assert_within("the election after the partition", took, recovery_bound(timers));
         });
     }
+}
+
+/// The stopped nodes miss the release. When they continue, a queued extend restores the old key for a whole TTL.
+#[test]
+fn a_majority_that_hung_does_not_keep_the_key_of_the_finished_leadership() {
+    with_timers_from(2000, |timers| {
+        let servers = Servers::start(3);
+        let mut candidates = Candidates::start(timers, &[servers.urls(), servers.urls()]);
+        let first = candidates.wait_leader(0);
+        // The queued extend needs a script that the nodes have cached.
+        candidates.replica(first.slot).wait_for_extend(PATIENCE);
+        servers[1..].iter().for_each(Server::stop);
+        assert_steps_down_in_time(&candidates, first, timers);
+        servers[1..].iter().for_each(Server::cont);
+        let back = boot_ms();
+        let took = candidates.wait_leader(first.token).elected.saturating_sub(back);
+        timers.assert_within("the election after the hang", took, recovery_bound(timers));
+    });
 }
 
 #[test]
@@ -50,9 +69,9 @@ fn a_majority_that_restarts_empty_ends_leadership_for_one_quarantine() {
     }
 }
 
-/// Returns the bound for recovery: a connect timeout, the pause before the next connect, a handshake and an election.
+/// Returns the bound for recovery: the reconnection time, a handshake and an election.
 fn recovery_bound(timers: Timers) -> u64 {
-    timers.ttl / 4 + timers.renew + timers.node_timeout + timers.acquisition
+    timers.renew.max(timers.ttl / 4) + timers.node_timeout + timers.acquisition
 }
 
 /// Asserts that the leadership ends within its validity, and that all replicas then stay alive but not ready. Call this

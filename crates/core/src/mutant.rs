@@ -57,6 +57,11 @@ bugs! {
     ReleaseBreaksPromise
     NotReadyLeaderStays
     AppCooldownStays
+    DoubleExpiryWait
+    DoubleQuarantine
+    DoubleCheckInterval
+    DoubleBackOff
+    SingleRelease
     RecordIsNotJudgedAgain
     RecordWithoutQuarantine
     RecordBlankIsFree

@@ -32,6 +32,8 @@ pub(super) struct NodeTracker {
     pub(super) evicts: bool,
     /// The node's vote in the last round that ended without a win.
     pub(super) vote: Vote,
+    /// The round of the last lock check, until its request to this node has been answered or has failed.
+    pub(super) pending_check: Option<NonZeroU64>,
     /// The last reported problem with the key, until it is resolved. Boxed because it is rare.
     pub(super) reported_fault: Option<Box<KeyFault>>,
     /// The server's `master_replid`. If two addresses share it, one is a replica of the other.
@@ -214,6 +216,11 @@ impl NodeTracker {
     pub(super) fn untrusted_until(&self, quarantine: Duration) -> Option<Moment> {
         let run = self.run.as_ref()?;
         self.changed_at().max(run.stepped).map(|since| since + quarantine).max(self.data_loss_until)
+    }
+
+    /// Returns the time from which the node is neither in quarantine nor untrusted.
+    pub(super) fn votes_at(&self, quarantine: Duration) -> Option<Moment> {
+        self.quarantined_until.max(self.untrusted_until(quarantine))
     }
 
     /// Returns true if the clock stepped within one quarantine before the latest answer.

@@ -155,6 +155,7 @@ impl Core {
     /// Handles a node's reply.
     pub fn handle_reply(&mut self, now: Moment, reply: Reply) {
         self.expire(now);
+        self.nodes[reply.node].pending_check.take_if(|round| round.get() == reply.round);
         match &reply.outcome {
             Outcome::Answer(answer) => self.record_answer(&reply, answer),
             Outcome::Failed(kind) => self.set_silent(reply.node, *kind),
@@ -187,9 +188,11 @@ impl Core {
                     self.report(Event::Evicts { node });
                 }
                 self.nodes[node].evicts = evicts;
-                let lacked_quorum = self.reachable() < self.config.quorum;
+                // A connection that the last lock check opened must not start the next one, or a node that closes
+                // every connection would cause a busy loop.
                 if let Phase::Waiting { check_at } = self.phase
-                    && lacked_quorum
+                    && self.nodes[node].pending_check.is_none()
+                    && !self.could_quorum_vote()
                 {
                     let soon = (now + self.crowd_jitter()).max(self.standby.back_off_until);
                     self.phase = Phase::Waiting { check_at: check_at.min(soon) };
@@ -384,8 +387,9 @@ impl Core {
         }
     }
 
-    /// Returns the lock's durations. While another field is borrowed mutably, use `self.config.timing()` instead.
-    fn timing(&self) -> &Timing {
+    /// Returns the lock's durations.
+    #[must_use]
+    pub fn timing(&self) -> &Timing {
         self.config.timing()
     }
 

@@ -34,7 +34,7 @@ pub struct TimingConfig {
     /// `--max-failed-extends`: the number of consecutive failed extends after which the leader steps down early; 0
     /// disables this.
     pub max_failed_extends: u32,
-    is_for_lease: bool,
+    pub(crate) is_for_lease: bool,
 }
 
 impl TimingConfig {

@@ -89,6 +89,13 @@ mutants! {
         ReleaseBreaksPromise: "a release ignores the validity that the app was given",
         RecoveryForgetsPromise: "a restarted sidecar ignores the validity that the dead process promised",
     }
+    Gap {
+        DoubleExpiryWait: "a standby waits twice as long as the holder's key lasts",
+        DoubleQuarantine: "the quarantine lasts twice as long",
+        DoubleCheckInterval: "routine lock checks are twice as far apart",
+        DoubleBackOff: "the back-off lasts twice as long",
+        SingleRelease: "a release that no quorum confirmed is not repeated",
+    }
     Driver {
         ToldRunIsBelieved: "the server run that was read when connecting is trusted after a failover",
         SilenceFailsAll: "all requests in flight fail when one lock's timeout replaces the connection",
@@ -126,6 +133,8 @@ pub enum Component {
     Core,
     /// The core's rules about the app, which only the worlds of `app.rs` exercise.
     App,
+    /// The core's delays, which only the bounds of `failure_modes.rs` limit closely.
+    Gap,
     /// The link to a node, and the clock. The simulator has its own clocks, so `tests/it` tests the mutant of the real
     /// clock.
     Driver,

@@ -24,8 +24,6 @@ impl PowerCut {
     /// shorter than the kernel's 15 minutes of retransmission. The same is true of 7 s.
     const SETTINGS: [&'static str; 2] = ["--ttl", "6s"];
     const RETRY: Duration = Duration::from_millis(1500);
-    /// The time between lock checks of a standby that reaches a quorum: one node timeout and the longest sleep.
-    const LOCK_CHECK: Duration = Duration::from_millis(300 + 3600);
     const SILENCE: Duration = Duration::from_secs(7);
 
     fn start() -> Self {
@@ -97,8 +95,8 @@ impl PowerCut {
             nodes.iter().zip(&before).all(|(node, ports)| self.ports(*node).is_disjoint(ports)).then_some(())
         });
         figure("power cut", &format!("{} of 3 nodes without power for 7 s; up again {took} ms after it", nodes.len()));
-        // A node is up once it has answered, which takes a reconnect and the next extend or lock check.
-        let bound = Self::RETRY + if nodes.len() == 1 { Self::RETRY } else { Self::LOCK_CHECK };
+        // A node is up once it has answered, which takes a reconnect and the leader's next extend.
+        let bound = Self::RETRY * 2;
         assert!(u128::from(took) <= bound.as_millis(), "{took} ms, {bound:?} at most");
         for (node, ports) in nodes.iter().zip(&before) {
             let new = self.ports(*node);

@@ -16,6 +16,7 @@ use crate::reply::{
     Answer, AttemptId, Claim, Ended, NodeIndex, Operation, Outcome, Reply, RunId, Successor, Token, Verdict,
 };
 use crate::request::LOWEST_PRIORITY_FOR;
+use crate::tally::{Ballot, Tally};
 use crate::validity::Validities;
 
 /// The first cooldown of a replica that resigns repeatedly. It doubles up to [`LOWEST_PRIORITY_FOR`].
@@ -388,6 +389,20 @@ impl Core {
         if let Some(release) = &mut self.releasing {
             (release.held, release.held_until) = (held, held_until);
         }
+        self.lock.unreleased = Some(Box::new((attempt, claim)));
+    }
+
+    /// Repeats the release of the last leadership if a round has found its key (rule 13). A node that hung or was
+    /// partitioned has missed the release, and a queued extend may even have renewed the key for a whole TTL.
+    pub(super) fn repeat_release(&mut self, now: Moment, tally: &Tally) {
+        if has(Bug::SingleRelease) {
+            return;
+        }
+        let Some((_, claim)) = self.lock.unreleased.as_deref() else { return };
+        let nodes: Vec<NodeIndex> = (0..self.nodes.len()).collect();
+        if nodes.iter().any(|node| matches!(tally.ballot(*node), Ballot::Held { owner, .. } if *owner == claim.owner)) {
+            self.start_release(now, NO_ATTEMPT, &nodes, release_of(claim, Ended::Released, None));
+        }
     }
 
     pub(super) fn start_release(&mut self, now: Moment, attempt: AttemptId, nodes: &[NodeIndex], what: Operation) {
@@ -420,6 +435,9 @@ impl Core {
         if matches!(reply.outcome, Outcome::Released { .. }) {
             release.answered += 1;
             release.held.retain(|node| *node != reply.node);
+            if release.answered == self.config.quorum {
+                self.lock.unreleased.take_if(|last| [last.0, NO_ATTEMPT].contains(&release.attempt));
+            }
             if release.attempt == NO_ATTEMPT && release.answered == self.config.quorum {
                 self.standby.woken = true;
                 self.check_soon(now);

@@ -94,10 +94,11 @@ impl RoundTimer {
 
 impl LockCheck {
     /// Returns the time at which the check ends even if some nodes have not answered. If the outstanding replies could
-    /// complete a quorum, the check waits for the node timeout; otherwise a distant node's vote would never count.
+    /// complete a quorum, now or after a quarantine, the check waits for the node timeout; otherwise a distant node's
+    /// vote would never count.
     pub(super) fn settles_at(&self, quorum: usize, timing: &Timing) -> Moment {
         let ends_at = self.timer.ends_at(timing);
-        let needs_pending = self.tally.free() + self.tally.pending() >= quorum;
+        let needs_pending = self.tally.free() + self.tally.quarantined() + self.tally.pending() >= quorum;
         let is_free_soon = self.tally.free_at(self.timer.started).is_some_and(|free_at| free_at <= ends_at);
         if needs_pending && !is_free_soon { ends_at } else { self.timer.settles_at(timing) }
     }

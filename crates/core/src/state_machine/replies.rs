@@ -32,15 +32,14 @@ impl Core {
         let observation = self.nodes[node].note(reply, answer, step);
         let tracker = &mut self.nodes[node];
         tracker.no_expiry &= answer.left.is_none();
-        let was_quarantined = tracker.quarantined_until.is_some();
-        tracker.quarantined_until = match (answer.quarantined, answer.verdict, answer.left) {
-            (false, _, _) => None,
-            (true, Verdict::Free | Verdict::Quarantined, Some(left)) => Some(reply.received + left),
-            (true, _, _) => tracker.quarantined_until.or(Some(reply.received + quarantine)),
-        };
-        if let (false, Some(until)) = (was_quarantined, tracker.quarantined_until) {
-            self.report(Event::NodeQuarantined { node, left: until.since(reply.received) });
-        }
+        let left = answer.left.filter(|_| matches!(answer.verdict, Verdict::Free | Verdict::Quarantined));
+        // A quarantine that ends later than the known one is new, so the node has lost its data again.
+        let earliest_end = reply.sent + left.unwrap_or_default();
+        let tolerance = self.config.timing().expiry_tolerance();
+        let known = tracker.quarantined_until.filter(|until| was_stepping || earliest_end <= *until + tolerance);
+        let until = left.map(|left| reply.received + left).or(known).unwrap_or(reply.received + quarantine);
+        tracker.quarantined_until = answer.quarantined.then_some(until);
+        let mut starts_quarantine = answer.quarantined && known.is_none();
         // A stopped clock appears to step at every answer, so report only the first step.
         if observation == Observation::ClockStepped && !was_stepping {
             self.report(Event::ClockStepped { node });
@@ -48,12 +47,11 @@ impl Core {
         if observation != Observation::Older {
             let timing = self.config.timing();
             let rolled_back = !is_damaged(answer) && self.nodes[node].note_progress(reply, answer, answered, timing);
-            if rolled_back && !answer.quarantined {
-                self.report(Event::NodeQuarantined { node, left: quarantine });
-            }
-            let has_lost_data =
-                rolled_back || observation != Observation::Nothing || answer.quarantined && !was_quarantined;
-            self.note_long_ttl(reply, answer, has_lost_data);
+            starts_quarantine |= rolled_back;
+            self.note_long_ttl(reply, answer, starts_quarantine || observation != Observation::Nothing);
+        }
+        if starts_quarantine && let Some(until) = self.nodes[node].votes_at(quarantine) {
+            self.report(Event::NodeQuarantined { node, left: until.since(reply.received) });
         }
         let newer = (answer.verdict == Verdict::Newer).then_some(Kind::NewerState);
         self.nodes[node].bad_state = newer.or(is_damaged(answer).then_some(Kind::BadState));

@@ -1,5 +1,6 @@
 //! The standby's steps: check the lock, then start an attempt or sleep until the lock can be free (rules 17 and 20).
 
+use std::num::NonZeroU64;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -30,11 +31,17 @@ const FEW_STANDBYS: RangeInclusive<u64> = 1..=2;
 impl Core {
     /// Returns true if a release notification may start an attempt without another lock check (rule 17).
     pub(super) fn may_skip_check(&self, now: Moment) -> bool {
-        let could_vote = |node: &&NodeTracker| matches!(node.vote, Vote::Held | Vote::Granted | Vote::Free);
         FEW_STANDBYS.contains(&self.lock.standbys)
-            && self.nodes.iter().filter(could_vote).count() >= self.config.quorum
+            && self.could_quorum_vote()
             && self.eligibility.may_campaign(now)
             && self.sequences.nonce.is_some()
+    }
+
+    /// Returns true if a quorum of nodes could vote in the last round, and has not failed since.
+    pub(super) fn could_quorum_vote(&self) -> bool {
+        let could_vote =
+            |node: &&NodeTracker| node.failed.is_none() && matches!(node.vote, Vote::Held | Vote::Granted | Vote::Free);
+        self.nodes.iter().filter(could_vote).count() >= self.config.quorum
     }
 
     /// Moves a sleeping standby's next lock check forward to now, or to the end of its cooldown.
@@ -55,7 +62,11 @@ impl Core {
         if has(Bug::QuorumOfReachable) {
             self.config.quorum = self.reachable() / 2 + 1;
         }
+        if has(Bug::DoubleQuarantine) {
+            quarantine *= 2;
+        }
         for node in 0..nodes {
+            self.nodes[node].pending_check = NonZeroU64::new(round);
             self.ask(node, NO_ATTEMPT, round, Operation::Check { quarantine });
         }
         self.phase = Phase::Checking(LockCheck {
@@ -177,7 +188,10 @@ impl Core {
             self.eligibility.app.note_taken();
             self.eligibility.priority_delay.note_taken();
         }
-        if holder.is_some() || is_free {
+        // Another program's key can be due to last for hours, so do not report it as the holder after it was lost.
+        let is_foreign = self.lock.holder.as_ref().is_some_and(|holder| holder.owner.identity().is_none());
+        let is_key_lost = is_foreign && tally.free() + tally.quarantined() >= self.config.quorum;
+        if holder.is_some() || is_free || is_key_lost {
             self.note_holder(
                 now,
                 holder.clone().map(|(contender, until)| Holder {
@@ -197,7 +211,10 @@ impl Core {
                 self.standby.undecided = 0;
                 // Other standbys compute the same expiry, so add jitter. The end of this replica's own cooldown needs
                 // none.
-                let soon = free_at.max(now + MIN_SLEEP) + self.crowd_jitter();
+                let mut soon = free_at.max(now + MIN_SLEEP) + self.crowd_jitter();
+                if has(Bug::DoubleExpiryWait) && holder.is_some() {
+                    soon = soon + free_at.since(now);
+                }
                 check_at = check_at.min(soon.max(self.eligibility.ineligible_until()));
             }
             free_at => {
@@ -231,6 +248,7 @@ impl Core {
             });
             check_at = check_at.max(eligible_at.min(routine_at));
         }
+        self.repeat_release(now, tally);
         self.survey_if_due();
         for (at, node) in self.nodes.iter_mut().enumerate() {
             node.vote = tally.ballot(at).vote();

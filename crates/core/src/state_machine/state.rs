@@ -11,7 +11,7 @@ use crate::leadership::Holder;
 use crate::lock_config::LockConfig;
 use crate::moment::Moment;
 use crate::name::{HostFingerprint, Identity, Nonce, Owner};
-use crate::reply::{AttemptId, Token};
+use crate::reply::{AttemptId, Claim, Token};
 use crate::request::Readiness;
 use crate::timing::Timing;
 
@@ -42,6 +42,8 @@ pub(super) struct LockState {
     pub(super) holder: Option<Holder>,
     /// The last time at which any replica, including this one, was known to lead.
     pub(super) last_led: Option<Moment>,
+    /// This replica's last leadership, until a quorum has confirmed its release.
+    pub(super) unreleased: Option<Box<(AttemptId, Claim)>>,
     /// The reason for this replica's last step-down.
     pub(super) last_step_down: Option<StepDown>,
     /// True if the holder uses a different node list.
@@ -215,7 +217,7 @@ pub(super) struct Recovery {
     pub(super) recovered_owner: Option<Box<(Owner, Moment)>>,
 }
 
-/// The attempt ID of requests that belong to no attempt: lock checks, surveys, and the release of a dead holder's lock.
+/// The attempt ID of requests that belong to no attempt: lock checks, surveys, and releases of an earlier leadership.
 pub(super) const NO_ATTEMPT: AttemptId = 0;
 
 impl Recovery {

@@ -11,6 +11,7 @@ use crate::timing::{Timing, TimingConfig};
 
 mod cooldown;
 mod health;
+mod waiting;
 
 const TIME_0: u64 = 1_700_000_000_000_000;
 const RIVAL: &str = "rival:0123456789012345678901";

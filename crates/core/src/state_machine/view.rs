@@ -89,7 +89,7 @@ impl Core {
             up: tracker.answered().is_some() && tracker.failed.is_none(),
             vote: self.view_vote(node, valid_until, error),
             lease: valid_until,
-            quarantined_until: tracker.quarantined_until.max(tracker.untrusted_until(self.timing().quarantine())),
+            quarantined_until: tracker.votes_at(self.timing().quarantine()),
             latency: tracker.latency(),
             error,
             clock_offset_us: self.clock_offset_us(node, median_clock),
