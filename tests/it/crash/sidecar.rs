@@ -86,6 +86,8 @@ fn a_sidecar_recovers_from_a_panic_in_the_same_process_unless_it_has_just_starte
         assert!(other.logged("elected").is_empty());
         let took = again.at().saturating_sub(leader.logged("panicked")[0].at());
         figure("a sidecar that panics", &format!("leads again after {took} ms"));
+        // Connecting and moving the lock take three more rounds.
+        timers.assert_within("the recovery", took, 3 * timers.node_timeout + timers.acquisition);
 
         let _ = leader.command(&["drain"]);
         assert_eq!(leader.wait_exit(SOON), 70);

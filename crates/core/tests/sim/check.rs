@@ -377,15 +377,15 @@ impl World {
     }
 
     /// Returns true if a candidate is waiting for a healthy node that lost a key with a long TTL. That wait lasts ten
-    /// TTLs at most.
+    /// TTLs at most, and `failure_modes.rs` checks its length. As in `quiet_bound`, the election gets one more TTL.
     fn has_untrusted_node(&self) -> bool {
         let longest = micros(self.profile.longest()) * 12;
+        let election = self.profile.longest() + Duration::from_micros(self.max_priority_delay());
         self.quiet_since.is_some_and(|since| self.now < since + self.quiet_bound() + longest)
             && self.candidates.iter().enumerate().any(|(slot, candidate)| {
                 let now = self.clock_now(slot);
                 let waits = |(node, server): (&NodeView, &usize)| {
-                    let until =
-                        node.quarantined_until.map(|until| until + Duration::from_micros(self.max_priority_delay()));
+                    let until = node.quarantined_until.map(|until| until + election);
                     self.healthy.contains(server) && until.is_some_and(|until| now < until)
                 };
                 let nodes = candidate.process.as_ref().map(|process| process.core.leadership().nodes);

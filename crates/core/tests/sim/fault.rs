@@ -416,7 +416,7 @@ impl World {
     }
 
     /// Corrupts the lock's state, as an operator or another application might.
-    fn damage(&mut self, server: usize) {
+    pub fn damage(&mut self, server: usize) {
         let state = &mut self.servers[server].state.state;
         match self.fault_rng.between(0, 4) {
             0 => state.over = MAX_STORED,
@@ -524,7 +524,7 @@ impl World {
     }
 
     /// Promotes a lagging Redis replica behind a proxy that keeps every connection open.
-    fn failover(&mut self, server: usize) {
+    pub fn failover(&mut self, server: usize) {
         if !self.servers[server].is_up {
             return;
         }
@@ -566,7 +566,7 @@ impl World {
         }
     }
 
-    fn server_down(&mut self, server: usize, is_blackholed: bool) {
+    pub fn server_down(&mut self, server: usize, is_blackholed: bool) {
         let target = &mut self.servers[server];
         target.is_up = false;
         target.is_blackholed = is_blackholed;
@@ -728,7 +728,7 @@ impl World {
         self.reset(slot, old);
     }
 
-    fn reset(&mut self, slot: usize, server: usize) {
+    pub fn reset(&mut self, slot: usize, server: usize) {
         self.reset_later(slot, server, 0);
     }
 

@@ -18,6 +18,7 @@ mod candidate;
 mod check;
 mod priority;
 mod event;
+mod failure_modes;
 mod fault;
 mod lease;
 mod other_locks;

@@ -9,7 +9,7 @@ use crate::contention::find_slow_election;
 use crate::fault::{KINDS, names};
 use crate::trace::Trace;
 use crate::world::World;
-use crate::{app, lease, replication};
+use crate::{app, failure_modes, lease, replication};
 use test_model::figures::{figure, setting};
 use test_model::mutant::{Component, Mutant, activate_in_core};
 
@@ -61,13 +61,25 @@ pub fn numeric_setting(name: &str) -> Option<u64> {
 }
 
 /// Returns the number of seeds for a plain `cargo test`, `SCALE=ci` or `SCALE=soak`.
-fn seeds() -> u64 {
+pub fn seeds() -> u64 {
     match setting("SCALE").as_deref() {
         None => 100,
         Some("ci") => 4_000,
         Some("soak") => 200_000,
         Some(other) => panic!("SCALE must be ci or soak, not {other}"),
     }
+}
+
+/// Returns the seeds that `SEED`, or `FIRST` with `SECONDS` or `SEEDS`, select. `count` is the default of `SEEDS`.
+pub fn selected_seeds(count: u64) -> impl Iterator<Item = u64> {
+    let (only, began) = (numeric_setting("SEED"), started());
+    let (seconds, count) = (numeric_setting("SECONDS"), numeric_setting("SEEDS").unwrap_or(count));
+    let first = only.or_else(|| numeric_setting("FIRST")).unwrap_or(1);
+    (first..).take_while(move |seed| match (only, seconds) {
+        (Some(_), _) => *seed == first,
+        (None, Some(seconds)) => began.elapsed().as_secs() < seconds,
+        (None, None) => *seed < first + count,
+    })
 }
 
 fn steps() -> u64 {
@@ -216,24 +228,19 @@ fn mutants_are_found() {
 #[test]
 fn histories_on_a_lease_satisfy_all_invariants() {
     let (mut steps, mut leaderships, mut failures) = (0, 0, Vec::new());
-    let first = numeric_setting("FIRST").unwrap_or(1);
-    let range = numeric_setting("SEED")
-        .map_or(first..=first + numeric_setting("SEEDS").unwrap_or_else(seeds) - 1, |seed| seed..=seed);
-    for (world, failure) in range.clone().map(|seed| lease::history(seed, None)) {
+    let mut count = 0;
+    for (world, failure) in selected_seeds(seeds()).inspect(|_| count += 1).map(|seed| lease::history(seed, None)) {
         (steps, leaderships) = (steps + world.steps, leaderships + world.leaderships);
         failures.extend(failure);
     }
-    let text = format!("{steps} steps over {} seeds: {leaderships} elections", range.count());
+    let text = format!("{steps} steps over {count} seeds: {leaderships} elections");
     figure("simulation of a Lease", &format!("{text}, {} violations", failures.len()));
     assert!(failures.is_empty(), "{:#?}", &failures[..failures.len().min(MAX_FAILURES)]);
 }
 
 #[test]
 fn histories_with_failing_apps_elect_a_working_replica_and_honour_each_validity() {
-    let first = numeric_setting("FIRST").unwrap_or(1);
-    let count = numeric_setting("SEEDS").unwrap_or_else(|| seeds() / 4);
-    let range = numeric_setting("SEED").map_or(first..=first + count - 1, |seed| seed..=seed);
-    let results: Vec<_> = range.map(app::history).collect();
+    let results: Vec<_> = selected_seeds(seeds() / 4).map(app::history).collect();
     let failures: Vec<_> = results.iter().filter_map(|result| result.as_ref().err()).take(MAX_FAILURES).collect();
     assert!(failures.is_empty(), "{failures:#?}");
     let longest = results.iter().flatten().max().unwrap();
@@ -287,6 +294,13 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
                 Some(message) => {
                     println!("| {text} | {component} | {} | at once | failing apps | {message} |", invariant(&message))
                 }
+                None => missed.push(text),
+            }
+            continue;
+        }
+        if mutant.component() == Component::Gap {
+            match failure_modes::first_failure() {
+                Some(message) => println!("| {text} | {component} | I3 | at once | failure modes | {message} |"),
                 None => missed.push(text),
             }
             continue;
@@ -391,11 +405,14 @@ fn histories_satisfy_all_invariants() {
 }
 
 #[test]
-fn promotions_and_restores_cause_no_overlap_and_no_needless_step_down() {
-    let failures: Vec<String> =
-        (1..=seeds()).filter_map(|seed| replication::failure(seed, None)).take(MAX_FAILURES).collect();
+fn histories_with_promotions_and_restores_have_no_overlap_and_no_needless_step_down() {
+    let results: Vec<_> = selected_seeds(seeds()).map(|seed| replication::failure(seed, None)).collect();
+    let failures: Vec<_> = results.iter().flatten().take(MAX_FAILURES).collect();
     assert!(failures.is_empty(), "{failures:#?}");
-    figure("simulation", &format!("{} worlds with demoted, promoted and restored servers: 0 violations", seeds()));
+    figure(
+        "simulation",
+        &format!("{} worlds with demoted, promoted and restored servers: 0 violations", results.len()),
+    );
 }
 
 #[test]

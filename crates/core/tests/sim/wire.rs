@@ -77,7 +77,7 @@ impl World {
         let mut delay = self.net.between(path.trip / 2, path.trip);
         let mut is_lost = false;
         if is_cut {
-            is_lost = self.net.permille(700);
+            is_lost = self.net.permille(700) || self.scripted.is_some();
             delay += self.net.between(0, late);
         } else if is_fault_period {
             let roll = self.net.between(0, 999);

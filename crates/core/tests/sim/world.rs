@@ -9,6 +9,7 @@ use redleader_core::moment::Moment;
 use redleader_core::name::{Identity, Owner};
 use redleader_core::reply::{Ended, Kind, NodeIndex, RunId, Token};
 use redleader_core::request::Request;
+use redleader_core::timing::Timing;
 use redleader_core::{Core, CoreConfig, DeadHolder, LockConfig};
 
 use crate::candidate::{Candidate, Feed, Process, Ticks};
@@ -70,6 +71,9 @@ pub struct World {
     pub mutant: Option<Mutant>,
     /// The app grace of sidecars, whose apps `app.rs` then simulates.
     pub app_grace: Option<Duration>,
+    /// The timing of every replica in a world of `failure_modes.rs`. In such a world, a partition drops every message,
+    /// and no process restarts by itself.
+    pub scripted: Option<Timing>,
     /// The end of the plain Redsync contender's leadership.
     pub redsync_until: u64,
     /// A hash of the whole history, for comparing two runs.
@@ -197,6 +201,7 @@ impl World {
             failure: None,
             mutant: None,
             app_grace: None,
+            scripted: None,
             redsync_until: 0,
             digest: 0,
             profile,
@@ -398,6 +403,7 @@ impl World {
             return;
         }
         let timing = self.profile.timing(&mut self.fault_rng, self.mutant == Some(Mutant::OwnQuarantine));
+        let timing = self.scripted.clone().unwrap_or(timing);
         let mut list = self.profile.lists[self.fault_rng.index(self.profile.lists.len())].clone();
         let rotation = self.fault_rng.index(list.len());
         list.rotate_left(rotation);
@@ -477,6 +483,9 @@ impl World {
         candidate.is_paused = false;
         candidate.deferred.clear();
         candidate.work = None;
+        if self.scripted.is_some() {
+            return;
+        }
         let ttl = micros(self.profile.longest());
         let longest = self.fault_rng.pick(&[ttl / 50, 2 * ttl]);
         let at = self.now + self.fault_rng.between(1000, longest);

@@ -1,0 +1,189 @@
+//! Enforces the gaps of docs/concepts/failure-modes.md. Each row of that page has a small world here, whose bound is
+//! the row's formula, or names the test of real processes that has this bound.
+
+mod scene;
+mod worlds;
+
+use crate::run::{seeds, selected_seeds};
+use scene::Scene;
+use test_model::figures::figure;
+
+/// The test that enforces a row.
+#[derive(Clone, Copy)]
+enum Test {
+    World(fn(u64) -> Scene),
+    /// The file below `tests` and the function, for a fault that the simulator cannot express.
+    Processes(&'static str, &'static str),
+}
+
+use Test::{Processes, World};
+
+const WRAPPER: Test = Processes("timing/wrapper.rs", "each_wrapper_fault_stays_within_its_gap");
+const EXPIRES: &str = "When the lock expires";
+
+/// The first and the last column of each row, in the page's order. A change of the page needs the same change here,
+/// and in the bound of the row's test.
+#[rustfmt::skip]
+const ROWS: &[(&str, &str, Test)] = &[
+    ("The process wrapper alone dies, under a shell, cron or runit.", "Immediately", WRAPPER),
+    ("The wrapper's whole systemd unit dies.",
+        "Immediately, with [the documented unit](../guides/systemd-and-cron.md#running-a-systemd-service)",
+        Processes("it/crash/proof.rs", "release_lock_in_the_control_subgroup_checks_the_whole_unit_as_root")),
+    ("The container dies, and the wrapper is its PID 1.", "When the container has restarted",
+        World(worlds::container_restart)),
+    ("The wrapper dies under dumb-init, `docker run --init` or pm2.", EXPIRES, World(worlds::crash)),
+    ("The sidecar panics.", "Immediately",
+        Processes("it/crash/sidecar.rs",
+            "a_sidecar_recovers_from_a_panic_in_the_same_process_unless_it_has_just_started")),
+    ("The sidecar gets SIGKILL or is OOM-killed.", "When the sidecar has restarted", World(worlds::sidecar_restart)),
+    ("The sidecar dies in its first minute as leader.", EXPIRES, World(worlds::early_sidecar_crash)),
+    ("The sidecar dies again within 10 minutes, so the kubelet delays its restart.", EXPIRES, World(worlds::crash)),
+    ("A Rust program that uses the library has a panic that unwinds `main`.", "Immediately, as in a handover",
+        Processes("it/crash/sidecar.rs", "a_panic_of_a_rust_program_waits_for_the_release")),
+    ("A Rust program that uses the library dies in any other way.", EXPIRES, World(worlds::crash)),
+    ("The host or Kubernetes node is lost.", EXPIRES, World(worlds::crash)),
+    ("The leader gets SIGTERM, or resigns.",
+        "Acquisition, after any [reported validity](protocol.md#validity-reported-to-apps) and, for `resign`, the \
+         handover delay", World(worlds::step_down)),
+    ("The release notification is lost, or the Redis user has no ACL permission for the lock's channel.",
+        "0.6 × TTL + acquisition", World(worlds::lost_notification)),
+    ("The release reaches no quorum.", "TTL + acquisition", World(worlds::lost_release)),
+    ("The sidecar dies and restarts.", "Restart + acquisition", World(worlds::sidecar_restart)),
+    ("The sidecar dies soon after its election.", "TTL + acquisition", World(worlds::early_sidecar_crash)),
+    ("The leader or its host dies.", "TTL + acquisition", World(worlds::crash)),
+    ("The leader is stopped or suspended.", "TTL + acquisition", World(worlds::stopped_leader)),
+    ("The leader's election loop hangs.", "TTL + acquisition", World(worlds::hung_loop)),
+    ("The leader is partitioned.",
+        "Grace + margin × TTL + node timeout + acquisition; one extend interval more if only the replies to an \
+         extend are lost", World(worlds::partitioned_leader)),
+    ("The leader's app is unhealthy.",
+        "Handover delay or validity, + acquisition, after [detection](../guides/sidecar.md#app-health-checks)",
+        World(worlds::unhealthy_app)),
+    ("All apps are unhealthy.",
+        "`--app-grace` + 0.6 × TTL + acquisition; then 0.75 × TTL + acquisition after each `--app-grace`; the \
+         handover delay adds to both", World(worlds::all_apps_unhealthy)),
+    ("A replica's wall clock is stepped.", "None",
+        Processes("it/protocol/own_clocks.rs", "setting_the_wall_clock_of_a_leader_has_no_effect")),
+    ("Nothing reads stderr.", "None",
+        Processes("it/monitoring/log_readers.rs", "dropped_lines_are_counted_and_reported_once_the_log_is_read")),
+    ("The leadership file is not writable.", "None",
+        Processes("it/http/leadership_file.rs", "a_missing_directory_causes_a_warning_and_no_step_down")),
+    ("A plain Redsync client holds the lock.",
+        "Until its key expires, + acquisition; or until it unlocks, + 0.6 × TTL + acquisition",
+        World(worlds::redsync_holder)),
+    ("The child exits or is killed.", "Acquisition", WRAPPER),
+    ("The child ignores its stop signal.", "Stop timeout + acquisition", WRAPPER),
+    ("The wrapper is killed, alone or with the watchdog.", "Acquisition", WRAPPER),
+    ("The wrapper is stopped or hangs.", "TTL + acquisition", WRAPPER),
+    ("The watchdog is killed or stopped.", "Acquisition", WRAPPER),
+    ("A process survives SIGKILL.", "Until the process has exited, + acquisition", World(worlds::surviving_process)),
+    ("`--on-elected` fails or times out.", "Acquisition", WRAPPER),
+    ("A minority of the Redis nodes fails in any way.", "None", World(worlds::minority_fails)),
+    ("No quorum is available.", "Until a quorum is back, + reconnection + acquisition", World(worlds::no_quorum)),
+    ("A quorum has reached its connection limit.", "Until connections are available, + reconnection + acquisition",
+        World(worlds::connection_limit)),
+    ("Connections are closed, reset or silently dropped.", "None while a quorum is reachable",
+        World(worlds::lost_connections)),
+    ("Messages are lost, delayed or reordered.", "None while a quorum replies", World(worlds::lossy_network)),
+    ("One node restarts or is flushed.", "None", World(worlds::one_node_loses_data)),
+    ("A majority restarts or is flushed within one quarantine.", "Downtime + reconnection + quarantine + acquisition",
+        World(worlds::majority_loses_data)),
+    ("A majority loses a key with [a longer TTL](protocol.md#rule-21-quarantine-length), such as a stray key \
+     that `FLUSHALL` removes.",
+        "0.6 × TTL + (1 + margin) × that TTL + acquisition; another program's key counts as at most 10 × TTL",
+        World(worlds::long_key_is_flushed)),
+    ("The lock name is new.", "Quarantine + acquisition", World(worlds::new_lock)),
+    ("One node fails over, even behind a proxy.",
+        "None; with a single Redis node, quarantine + extend interval + acquisition", World(worlds::failover)),
+    ("One node is demoted and promoted again.",
+        "None; with a single Redis node, until its promotion, + quarantine + 0.6 × TTL + acquisition",
+        World(worlds::demotion)),
+    ("A node gains or loses Redis replicas.", "None",
+        Processes("it/servers/histories/replication.rs",
+            "the_leader_survives_replica_changes_expired_backlogs_and_closed_connections")),
+    ("The lock's key is deleted or evicted.", "None", World(worlds::deleted_key)),
+    ("A node's memory is full.",
+        "None; if a majority is full, there is no successor until memory is free, + TTL / 4 + acquisition",
+        World(worlds::full_memory)),
+    ("The lock's key holds other data.", "None; on a quorum, until you delete the key, + TTL / 4 + acquisition",
+        World(worlds::other_data)),
+    ("One node has a stray key or a damaged state.", "None", World(worlds::one_damaged_node)),
+    ("A node's clock steps back or stops.",
+        "None, or TTL + acquisition after a crash; if a majority stepped, quarantine + acquisition, and 0.6 × TTL \
+         more after a crash", World(worlds::clock_steps_back)),
+    ("Two addresses lead to one server.", "None", World(worlds::duplicate_address)),
+    ("The clocks of a majority jump forward.", "quarantine + acquisition.", World(worlds::clocks_jump_forward)),
+    ("A Redis node receives older data, or an older copy of it returns.", "quarantine + 0.6 × TTL + acquisition.",
+        World(worlds::older_data)),
+];
+
+fn read(path: &str) -> String {
+    std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).expect(path)
+}
+
+/// Returns the fault and the gap of each row that has one. Outside the guarantee, the gap is part of the symptom.
+fn documented(page: &str) -> Vec<(&str, &str)> {
+    let mut rows = Vec::new();
+    for table in page.split("\n\n").filter(|block| block.starts_with('|')) {
+        let mut lines = table.lines().map(|line| line.trim_matches('|').split('|').map(str::trim).collect::<Vec<_>>());
+        let header = lines.next().unwrap();
+        for cells in lines.skip(1) {
+            let gap = match header[header.len() - 1] {
+                "Gap" | "Work resumes" => cells.last().copied(),
+                _ => cells.iter().find_map(|cell| Some(cell.split_once("there is no leader for ")?.1)),
+            };
+            rows.extend(gap.map(|gap| (cells[0], gap)));
+        }
+    }
+    rows
+}
+
+#[test]
+fn every_documented_gap_has_a_test() {
+    let page = read("docs/concepts/failure-modes.md");
+    let (documented, tested) =
+        (documented(&page), ROWS.iter().map(|(fault, gap, _)| (*fault, *gap)).collect::<Vec<_>>());
+    let untested: Vec<_> = documented.iter().filter(|row| !tested.contains(row)).collect();
+    assert!(untested.is_empty(), "add these rows to ROWS, with a test of their bound: {untested:#?}");
+    assert_eq!(documented, tested);
+    for (_, _, test) in ROWS {
+        if let Processes(file, name) = test {
+            assert!(read(&format!("tests/{file}")).contains(&format!("\nfn {name}() {{")), "{file} has no {name}");
+        }
+    }
+}
+
+fn worlds() -> impl Iterator<Item = (&'static str, fn(u64) -> Scene)> {
+    ROWS.iter().filter_map(|(fault, _, test)| if let World(world) = test { Some((*fault, *world)) } else { None })
+}
+
+/// Runs a world. Returns its longest gap in percent of the bound.
+fn run((fault, world): (&str, fn(u64) -> Scene), seed: u64) -> Result<u64, String> {
+    world(seed).finish(fault).map_err(|failure| format!("{fault} Seed {seed}, {failure}"))
+}
+
+/// Returns the first violation in any world, for the search for a mutant.
+pub fn first_failure() -> Option<String> {
+    (1..=100).find_map(|seed| worlds().find_map(|world| run(world, seed).err()))
+}
+
+#[test]
+fn histories_of_each_failure_mode_stay_within_the_documented_gap() {
+    let mut results: Vec<_> = worlds().map(|world| (world, 0, Vec::new())).collect();
+    let mut count = 0;
+    for seed in selected_seeds((seeds() / 8).max(100)) {
+        count += 1;
+        for (world, longest, failures) in &mut results {
+            match run(*world, seed) {
+                Ok(percent) => *longest = percent.max(*longest),
+                Err(failure) => failures.push(failure),
+            }
+        }
+    }
+    for ((fault, _), longest, failures) in &results {
+        println!("{longest:>4} % of the bound, {} violations: {fault}", failures.len());
+    }
+    let failures: Vec<_> = results.iter().flat_map(|(_, _, failures)| failures.iter().take(3)).collect();
+    assert!(failures.is_empty(), "{failures:#?}");
+    figure("simulation of failure modes", &format!("{} rows with {count} seeds each: 0 violations", results.len()));
+}
