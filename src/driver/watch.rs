@@ -12,9 +12,14 @@ use crate::clock::{self, BootTimer, Moment};
 use crate::driver::error::ElectionError;
 use crate::driver::history::{History, Past};
 use redleader_core::Core;
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::event::Event;
 use redleader_core::leadership::{Belief, Leadership, StandBack};
 use redleader_core::reply::Answer;
+
+/// The reason for a wait that exceeds the quarantine (protocol rule 21).
+pub(super) const LONG_TTL_LOST: &str =
+    "a lock with a longer TTL was deleted or lost, and its holder may still be working";
 
 /// The state behind a watch: the core of an election, or a fixed value in tests.
 #[doc(hidden)]
@@ -26,6 +31,10 @@ pub trait View: Debug + Send {
     /// Returns the cooldown or delay during which this replica leaves a free lock to others, if any.
     fn stand_back(&self, _now: Moment) -> Option<StandBack> {
         None
+    }
+    /// Returns true if a wait of `left` is longer than this replica's own quarantine.
+    fn exceeds_quarantine(&self, _left: Duration) -> bool {
+        false
     }
     /// Delays any release of the lock until `until`.
     fn promise(&mut self, _until: Moment) {}
@@ -42,6 +51,10 @@ impl View for Core {
 
     fn stand_back(&self, now: Moment) -> Option<StandBack> {
         self.cooldown_at(now)
+    }
+
+    fn exceeds_quarantine(&self, left: Duration) -> bool {
+        self.timing().exceeds_quarantine(left)
     }
 
     fn promise(&mut self, until: Moment) {
@@ -91,6 +104,8 @@ struct Latest<V: ?Sized> {
     end: Option<End>,
     /// The snapshot for readers, cached until the next change.
     shown: Option<Arc<Leadership>>,
+    /// The message of the last failed request, and its time.
+    last_error: Option<Box<(String, Moment)>>,
     view: V,
 }
 
@@ -126,7 +141,7 @@ pub fn channel<V: View + 'static>(view: V) -> (Publisher<V>, Watch) {
         changed: Notify::new(),
         last_tick_us: AtomicU64::new(clock::now().as_micros()),
         history: History::default(),
-        latest: Mutex::new(Latest { count: 0, must_notify: false, end: None, shown: None, view }),
+        latest: Mutex::new(Latest { count: 0, must_notify: false, end: None, shown: None, last_error: None, view }),
     });
     (Publisher(Arc::clone(&shared)), Watch { shared, seen: 0 })
 }
@@ -162,8 +177,25 @@ impl Watch {
 
     /// Returns a one-line description of the replica's state and its cause. This is the body of `/readyz`.
     pub(crate) fn reason(&self, leadership: &Leadership, now: Moment) -> String {
-        let reason = leadership.reason(now);
+        let mut reason = leadership.reason(now);
+        // Only the server's message names the quota or policy that rejects writes, while reads still succeed.
+        let is_vacant = leadership.belief(now).is_none() && leadership.holder(now).is_none();
+        if is_vacant
+            && leadership.backend() == BackendKind::Lease
+            && let Some((message, at)) = self.shared.latest().last_error.as_deref()
+            && now.since(*at) < leadership.quarantine
+        {
+            reason = format!("{reason}; last error: {message}");
+        }
         let could_campaign = leadership.belief(now).is_none() && !leadership.draining;
+        if could_campaign
+            && is_vacant
+            && let Some(left) = leadership.quarantine_left(now)
+            && self.shared.latest().view.exceeds_quarantine(left)
+        {
+            let state = leadership.state(now).as_str();
+            reason = format!("{state}: in quarantine for {:.1} s more: {LONG_TTL_LOST}", left.as_secs_f64());
+        }
         match could_campaign.then(|| self.stand_back()).flatten() {
             Some(stand_back) => format!("{reason}; {stand_back}"),
             None => reason,
@@ -297,6 +329,10 @@ impl<V: View> Publisher<V> {
     /// Adds a leadership that only this reply reveals to the history.
     pub(super) fn note_answer(&self, answer: &Answer, now: Moment) {
         self.0.history.note_answer(answer, now);
+    }
+
+    pub(super) fn note_error(&self, message: &str, now: Moment) {
+        self.0.latest().last_error = Some(Box::new((message.to_owned(), now)));
     }
 
     /// Records that the event loop has run.
