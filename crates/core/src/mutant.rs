@@ -57,6 +57,11 @@ bugs! {
     ReleaseBreaksPromise
     NotReadyLeaderStays
     AppCooldownStays
+    DoubleExpiryWait
+    DoubleQuarantine
+    DoubleCheckInterval
+    DoubleBackOff
+    SingleRelease
     RecordIsNotJudgedAgain
     RecordWithoutQuarantine
     RecordBlankIsFree
@@ -66,6 +71,12 @@ bugs! {
     RecordWithoutRetry
     RecordChangeIsIgnored
     RecordKeepsLateAcquire
+    RecordWaitsTwice
+    RecordQuarantineTwice
+    RecordReleasesBackup
+    RecordAlteredCounts
+    RecordIgnoresObject
+    RecordCountsFromLastCall
     ToldRunIsBelieved
     SilenceFailsAll
     ReleaseOnReplaced
