@@ -7,10 +7,12 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use k8s_openapi::jiff::Timestamp;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
@@ -40,8 +42,10 @@ pub const MIN_EXTEND_INTERVAL: Duration = Duration::from_secs(1);
 /// The default lease duration of client-go. It is the default TTL, and is assumed for a Lease that specifies none.
 pub const DEFAULT_DURATION: Duration = Duration::from_secs(15);
 
-/// The time by which the watch may lag behind a response before it is restarted.
+/// The time by which the watch may lag behind a response, and the polling interval beyond that.
 const MAX_WATCH_LAG: Duration = Duration::from_secs(2);
+/// The number of polls between two restarts of a lagging watch.
+const POLLS_PER_RESTART: u32 = 15;
 
 /// The Lease that stores the lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,7 +93,7 @@ impl LeaseLock {
                 api,
                 lease: self.clone(),
                 answered: watch::Sender::new(0),
-                watched: watch::Sender::new(0),
+                watched: AtomicU64::new(0),
             }),
             timing,
         ))
@@ -155,7 +159,7 @@ struct LeaseStore {
     lease: LeaseLock,
     /// The `resourceVersion` of the latest response, and of the latest watch event.
     answered: watch::Sender<u64>,
-    watched: watch::Sender<u64>,
+    watched: AtomicU64,
 }
 
 impl Store for LeaseStore {
@@ -164,22 +168,21 @@ impl Store for LeaseStore {
     }
 
     fn watch(self: Arc<Self>, changes: mpsc::Sender<Option<Stored>>) -> Job<()> {
-        let watched = self.watched.clone();
-        let note = move |object: Option<Value>| {
-            watched.send_modify(|version| *version = object.as_ref().map_or(*version, resource_version));
-            // Ignore a Lease that cannot be used as a lock. The next call reports the error.
-            if let Ok(stored) = object.map(read).transpose() {
-                let _ = changes.try_send(stored);
-            }
-            Ok(())
-        };
         Box::pin(async move {
+            let note = |object: Option<Value>| {
+                let version = object.as_ref().map(resource_version);
+                self.watched.fetch_max(version.unwrap_or(0), Ordering::Relaxed);
+                // Skip outdated events, and a Lease that cannot be used as a lock. The next call reports the error.
+                if version.is_none_or(|version| version >= *self.answered.borrow())
+                    && let Ok(stored) = object.map(read).transpose()
+                {
+                    let _ = changes.try_send(stored);
+                }
+                Ok(())
+            };
             let leases = self.leases();
-            tokio::join!(
-                keep_watching(&self.api, &leases, &self.lease.name, note),
-                self.restart_lagging_watch(),
-                self.report_permissions()
-            );
+            let watch = keep_watching(&self.api, &leases, &self.lease.name, note);
+            tokio::join!(watch, self.poll_while_watch_lags(&changes), self.report_permissions());
         })
     }
 }
@@ -211,15 +214,23 @@ impl LeaseStore {
         }
     }
 
-    /// Restarts the watch if it misses a version that a response has shown. Nothing else reveals that its API server has
-    /// vanished.
-    async fn restart_lagging_watch(&self) {
-        let mut answered = self.answered.subscribe();
+    /// Polls the Lease while the watch misses a version that a response has shown, and restarts the watch now and then.
+    /// Nothing else reveals that its API server has vanished.
+    async fn poll_while_watch_lags(&self, changes: &mpsc::Sender<Option<Stored>>) {
+        let (mut answered, mut polls) = (self.answered.subscribe(), 0_u32);
         while answered.changed().await.is_ok() {
             let version = *answered.borrow_and_update();
             sleep(MAX_WATCH_LAG).await;
-            if *self.watched.borrow() < version {
+            if self.watched.load(Ordering::Relaxed) >= version {
+                polls = 0;
+                continue;
+            }
+            if polls.is_multiple_of(POLLS_PER_RESTART) {
                 self.api.restart_watches();
+            }
+            polls += 1;
+            if let Ok(Response::Found(stored)) = self.send(Call::Read).await {
+                let _ = changes.try_send(Some(stored));
             }
         }
     }
@@ -266,7 +277,9 @@ fn read(object: Value) -> Result<Stored, BackendFailure> {
     let Some(uid) = metadata["uid"].as_str().filter(|_| metadata["resourceVersion"].is_string()) else {
         return Err(BackendFailure::new(Kind::Unknown, "the Lease has no uid or no resourceVersion"));
     };
-    Ok(Stored { object: uid.into(), version: object.to_string().into(), entry })
+    let created = metadata["creationTimestamp"].as_str().and_then(|time| time.parse::<Timestamp>().ok());
+    let is_restored = created.is_some_and(|created| entry.renewed_us < unix_us(created.into()));
+    Ok(Stored { object: uid.into(), is_restored, version: object.to_string().into(), entry })
 }
 
 fn entry_of(object: &Value) -> Result<Entry, BackendFailure> {
