@@ -54,6 +54,8 @@ fn copy(directory: &Path, target: &Path) -> io::Result<()> {
 
 fn write(temporary: &Path) -> io::Result<()> {
     let mut from = File::open(OWN_BINARY)?;
+    // In a container the PID is always the same, so a killed run leaves a file with this name.
+    let _ = fs::remove_file(temporary);
     let mut to = OpenOptions::new().write(true).create_new(true).mode(0o755).open(temporary)?;
     io::copy(&mut from, &mut to)?;
     // Override the umask, because the app's container may run the binary as another user.

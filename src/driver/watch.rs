@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use tokio::sync::Notify;
 
@@ -162,7 +163,7 @@ impl Watch {
     /// Returns the leadership and the time, and promises its validity for at most `limit` (protocol rule 27). Both
     /// happen under one mutex, so that no release can come between them.
     #[cfg(feature = "program")]
-    pub(crate) fn promise(&self, limit: std::time::Duration) -> (Arc<Leadership>, Moment) {
+    pub(crate) fn promise(&self, limit: Duration) -> (Arc<Leadership>, Moment) {
         let mut latest = self.shared.latest();
         let (leadership, now) = (latest.leadership(), clock::now());
         latest.view.promise(now + leadership.valid_for(now).min(limit));
@@ -237,11 +238,11 @@ impl Watch {
     /// The time for which a dead process's published state is kept at startup, because this process may recover its
     /// lock.
     #[cfg(feature = "program")]
-    pub(crate) const PUBLISH_WITHIN: std::time::Duration = std::time::Duration::from_secs(1);
+    pub(crate) const PUBLISH_WITHIN: Duration = Duration::from_secs(1);
 
     /// Waits at most `limit` for the result of the first lock check. Returns false on a timeout.
     #[cfg(feature = "program")]
-    pub(crate) async fn started(&mut self, limit: std::time::Duration) -> bool {
+    pub(crate) async fn started(&mut self, limit: Duration) -> bool {
         let is_starting = |watch: &Self| watch.leadership().phase == redleader_core::leadership::State::Starting;
         let _ = tokio::time::timeout(limit, async { while is_starting(self) && self.changed().await {} }).await;
         !is_starting(self)
