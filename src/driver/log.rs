@@ -111,6 +111,16 @@ impl Log {
         }
     }
 
+    fn quarantine(&self, node: NodeIndex, left: Duration) {
+        let reason = if self.lock_config.timing.exceeds_quarantine(left) {
+            super::watch::LONG_TTL_LOST
+        } else {
+            "new to this lock, restarted, promoted or restored: it may have forgotten a grant"
+        };
+        let (lock, node) = (&self.replica.lock, &self.lock_config.nodes[node]);
+        info!(%lock, node, reason, elapsed_ms = 0, left_ms = millis(left), "node in quarantine");
+    }
+
     /// Logs and returns the reason why a quorum is impossible.
     pub(super) fn refused(&self, unusable: &[(NodeIndex, Kind)]) -> String {
         let of_node = |(node, kind): &(NodeIndex, Kind)| {
@@ -172,14 +182,7 @@ impl Log {
                 let reason = "the key was deleted or evicted";
                 warn!(%lock, node = nodes[*node], reason, "refilled on a node");
             }
-            Event::NodeQuarantined { node, left } => {
-                let reason = if self.lock_config.timing.exceeds_quarantine(*left) {
-                    super::watch::LONG_TTL_LOST
-                } else {
-                    "new to this lock, restarted, promoted or restored: it may have forgotten a grant"
-                };
-                info!(%lock, node = nodes[*node], reason, elapsed_ms = 0, left_ms = millis(*left), "node in quarantine");
-            }
+            Event::NodeQuarantined { node, left } => self.quarantine(*node, *left),
             Event::ClockStepped { node } => {
                 warn!(
                     node = nodes[*node],

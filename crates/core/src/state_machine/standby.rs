@@ -94,8 +94,12 @@ impl Core {
 
     /// Converts the answer to a lock check into the vote that an attempt could expect.
     fn read_check(&mut self, reply: &Reply, answer: &Answer) -> Ballot {
+        let no_vote = match self.nodes[reply.node].untrusted_until(self.timing().quarantine()) {
+            Some(until) if until > reply.received => Ballot::Quarantined { until },
+            _ => Ballot::Void,
+        };
         if self.cross_node_error(reply.node).is_some() {
-            return Ballot::Void;
+            return no_vote;
         }
         self.note_holders_ttl(answer.ttl);
         let is_ours = |owner: &Owner| {
@@ -115,10 +119,7 @@ impl Core {
                 self.nodes[reply.node].reported_fault = None;
                 Ballot::Free(answer.run)
             }
-            Verdict::Free => match self.nodes[reply.node].untrusted_until(self.timing().quarantine()) {
-                Some(until) if until > reply.received => Ballot::Quarantined { until },
-                _ => Ballot::Void,
-            },
+            Verdict::Free => no_vote,
             Verdict::Seen | Verdict::Held => self.read_holder(reply, answer),
             Verdict::Granted
             | Verdict::Quarantined

@@ -605,7 +605,7 @@ fn rule_19_a_distant_node_is_awaited_if_its_vote_decides() {
     harness.advance_round_trip();
     harness.responds(0, Verdict::Free, in_quarantine(1000));
     harness.responds(1, Verdict::Free, in_quarantine(1000));
-    harness.sleep(ms(3));
+    harness.sleep(ms(49));
     assert!(harness.wait() > ms(300), "the standby sleeps during the quarantine");
 }
 

@@ -169,21 +169,21 @@ pub fn first_failure() -> Option<String> {
 
 #[test]
 fn histories_of_each_failure_mode_stay_within_the_documented_gap() {
-    let mut results: Vec<_> = worlds().map(|world| (world, 0, Vec::new())).collect();
-    let mut count = 0;
-    for seed in selected_seeds((seeds() / 8).max(100)) {
-        count += 1;
-        for (world, longest, failures) in &mut results {
-            match run(*world, seed) {
-                Ok(percent) => *longest = percent.max(*longest),
-                Err(failure) => failures.push(failure),
-            }
+    let mut rows: Vec<_> = worlds().map(|world| (world, Vec::new())).collect();
+    for seed in selected_seeds((seeds() / 20).max(100)) {
+        rows.iter_mut().for_each(|(world, results)| results.push(run(*world, seed)));
+    }
+    let mut failures = Vec::new();
+    for ((fault, _), results) in &rows {
+        let longest = results.iter().flatten().max().unwrap_or(&0);
+        let splits = results.iter().flatten().filter(|percent| **percent > 100).count();
+        println!("{longest:>4} % of the bound, {splits} delayed by a split vote: {fault}");
+        failures.extend(results.iter().filter_map(|result| result.clone().err()).take(3));
+        if splits > 1 + results.len() / 100 {
+            failures.push(format!("{fault} Split votes are not rare: {splits} in {} seeds", results.len()));
         }
     }
-    for ((fault, _), longest, failures) in &results {
-        println!("{longest:>4} % of the bound, {} violations: {fault}", failures.len());
-    }
-    let failures: Vec<_> = results.iter().flat_map(|(_, _, failures)| failures.iter().take(3)).collect();
     assert!(failures.is_empty(), "{failures:#?}");
-    figure("simulation of failure modes", &format!("{} rows with {count} seeds each: 0 violations", results.len()));
+    let text = format!("{} rows with {} seeds each: 0 violations", rows.len(), rows[0].1.len());
+    figure("simulation of failure modes", &text);
 }

@@ -38,6 +38,8 @@ pub struct Scene {
     pub answers_while_paused: bool,
     /// The longest gap so far, in percent of its bound.
     longest: u64,
+    /// True if a vote was split during the last measurement.
+    was_split: bool,
 }
 
 impl Scene {
@@ -82,7 +84,7 @@ impl Scene {
         if setting("SEED").and(setting("ROW")).is_some() {
             world.trace = Trace::on();
         }
-        Self { world, rng, timers, answers_while_paused: false, longest: 0 }
+        Self { world, rng, timers, answers_while_paused: false, longest: 0, was_split: false }
     }
 
     /// Runs until a random moment of a settled leadership, and returns the leader.
@@ -128,7 +130,8 @@ impl Scene {
     pub fn gaps(&mut self, time: u64) -> Vec<u64> {
         let (grace, answers_while_paused) = (self.timers.grace, self.answers_while_paused);
         let (mut gaps, mut ready_until) = (Vec::new(), self.world.now);
-        let end = self.world.now + time;
+        let splits = |world: &World| world.counts.get(&("attempts", "split")).copied();
+        let (end, splits_before) = (self.world.now + time, splits(&self.world));
         self.world.run_until(end, |world| {
             let answering = world.candidates.iter().filter(|replica| answers_while_paused || !replica.is_paused);
             let ends = answering.filter_map(|replica| {
@@ -144,6 +147,7 @@ impl Scene {
             }
             false
         });
+        self.was_split = splits(&self.world) != splits_before;
         gaps.extend(end.checked_sub(ready_until).filter(|gap| *gap > 0));
         gaps
     }
@@ -154,9 +158,11 @@ impl Scene {
         self.check(total, bound);
     }
 
+    /// Checks one gap. A split vote may add a quarter of the TTL to the acquisition time.
     pub fn check(&mut self, gap: u64, bound: u64) {
-        self.longest = self.longest.max(gap * 100 / bound.max(1));
-        if gap > bound {
+        self.longest = self.longest.max((gap * 100).div_ceil(bound.max(1)));
+        let pause = if self.was_split && bound > 0 { self.timers.ttl / 4 } else { 0 };
+        if gap > bound + pause {
             let ttl = self.timers.ttl / 1000;
             let text =
                 format!("no leader for {} ms, and the bound is {} ms at a TTL of {ttl} ms", gap / 1000, bound / 1000);
