@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
@@ -29,7 +29,7 @@ use crate::backoff::sleep;
 use crate::{clock, wall_clock};
 use redleader_core::cas::{Call, Entry, Response, Stored};
 use redleader_core::kind::{Cause, Kind};
-use redleader_core::moment::micros;
+use redleader_core::moment::{micros, signed};
 use redleader_core::name::Owner;
 use redleader_core::timing::Timing;
 
@@ -266,7 +266,9 @@ fn read(object: Value) -> Result<Stored, BackendFailure> {
     let Some(uid) = metadata["uid"].as_str().filter(|_| metadata["resourceVersion"].is_string()) else {
         return Err(BackendFailure::new(Kind::Unknown, "the Lease has no uid or no resourceVersion"));
     };
-    Ok(Stored { object: uid.into(), version: object.to_string().into(), entry })
+    let created_us = Time::deserialize(&metadata["creationTimestamp"]).map_or(0, |time| time.0.as_microsecond());
+    let is_restored = signed(entry.renewed_us) < created_us;
+    Ok(Stored { object: uid.into(), is_restored, version: object.to_string().into(), entry })
 }
 
 fn entry_of(object: &Value) -> Result<Entry, BackendFailure> {

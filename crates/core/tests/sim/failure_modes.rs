@@ -4,6 +4,7 @@
 mod scene;
 mod worlds;
 
+use crate::lease;
 use crate::run::{seeds, selected_seeds};
 use scene::Scene;
 use test_model::figures::figure;
@@ -122,7 +123,7 @@ fn read(path: &str) -> String {
 }
 
 /// Returns the fault and the gap of each row that has one. Outside the guarantee, the gap is part of the symptom.
-fn documented(page: &str) -> Vec<(&str, &str)> {
+pub fn documented(page: &str) -> Vec<(&str, &str)> {
     let mut rows = Vec::new();
     for table in page.split("\n\n").filter(|block| block.starts_with('|')) {
         let mut lines = table.lines().map(|line| line.trim_matches('|').split('|').map(str::trim).collect::<Vec<_>>());
@@ -140,7 +141,8 @@ fn documented(page: &str) -> Vec<(&str, &str)> {
 
 #[test]
 fn every_documented_gap_has_a_test() {
-    let page = read("docs/concepts/failure-modes.md");
+    // The worlds in `lease/rows.rs` enforce the remaining section.
+    let page = read("docs/concepts/failure-modes.md").replace(lease::documented_section(), "");
     let (documented, tested) =
         (documented(&page), ROWS.iter().map(|(fault, gap, _)| (*fault, *gap)).collect::<Vec<_>>());
     let untested: Vec<_> = documented.iter().filter(|row| !tested.contains(row)).collect();

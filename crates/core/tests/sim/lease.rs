@@ -10,6 +10,7 @@ mod server;
 mod timers;
 mod world;
 
+pub use rows::documented_section;
 use test_model::mutant::Mutant;
 use world::World;
 

@@ -7,13 +7,16 @@ use redleader_core::event::StepDown;
 use redleader_core::moment::micros;
 use redleader_core::request::Request;
 use test_model::api_server::{Faults, Outage, Watch, Webhook};
+use test_model::figures::figure;
 use test_model::rng::Rng64;
 
 use super::timers::Timers;
 use super::world::World;
 use super::{MILLISECOND, SECOND, Verdict, client_go, ensure};
-use crate::run::numeric_setting;
+use crate::failure_modes::documented;
+use crate::run::{seeds, selected_seeds};
 
+const PAGE: &str = include_str!("../../../../../docs/concepts/failure-modes.md");
 const TTLS: [u64; 2] = [15 * SECOND, 60 * SECOND];
 const ROUND_TRIP: u64 = 10 * MILLISECOND;
 const FOREVER: u64 = 3_600 * SECOND;
@@ -88,6 +91,14 @@ const SHARED_ROWS: &[Row] = &[
         world: |world, t| {
             let time = world.rng.between(t.ttl / 2, 2 * t.ttl);
             elect(world).map(|leader| world.pause(leader, time)).map(|()| t.ttl + t.acquisition())
+        },
+    },
+    Row {
+        fault: "The leader's app is unhealthy.",
+        gap: "Handover delay or validity, + acquisition",
+        world: |world, t| {
+            let request = Request::Resign { reason: StepDown::AppUnhealthy, cooldown: Duration::ZERO };
+            elect(world).map(|leader| world.request(leader, request)).map(|()| t.acquisition())
         },
     },
     Row {
@@ -368,17 +379,21 @@ pub fn failure(seed: u64) -> Option<String> {
 }
 
 #[test]
-fn each_row_of_the_failure_table_holds_on_a_lease() {
-    let first = numeric_setting("SEED").or_else(|| numeric_setting("FIRST")).unwrap_or(1);
-    let seeds = first..first + numeric_setting("SEED").map_or(numeric_setting("SEEDS").unwrap_or(200), |_| 1);
+fn histories_of_each_row_stay_within_the_documented_gap() {
+    let seeds = Vec::from_iter(selected_seeds((seeds() / 8).max(100)));
     let mut failures = Vec::new();
     for (row, ttl) in SHARED_ROWS.iter().chain(LEASE_ROWS).flat_map(|row| TTLS.map(|ttl| (row, ttl))) {
-        let results: Vec<_> = seeds.clone().map(|seed| run(row, ttl, seed)).collect();
+        let results: Vec<_> = seeds.iter().map(|seed| run(row, ttl, *seed)).collect();
         let (gap, bound) = results.iter().flatten().copied().max().unwrap_or_default();
         println!("{:>6} of {:>6} ms, TTL {} s: {}", gap / MILLISECOND, bound / MILLISECOND, ttl / SECOND, row.fault);
         failures.extend(results.into_iter().filter_map(Result::err).take(2));
     }
     assert!(failures.is_empty(), "{failures:#?}");
+    let rows = SHARED_ROWS.len() + LEASE_ROWS.len();
+    figure(
+        "simulation of failure modes on a Lease",
+        &format!("{rows} rows with {} seeds each: 0 violations", seeds.len()),
+    );
 }
 
 #[test]
@@ -413,16 +428,15 @@ fn a_handover_on_a_lease_needs_no_read() {
     }
 }
 
+/// Returns the page's section on the faults of a Lease.
+pub fn documented_section() -> &'static str {
+    PAGE.split("\n## ").find(|section| section.starts_with("Lease faults\n")).unwrap()
+}
+
 #[test]
 fn the_failure_table_has_the_rows_of_the_lease_worlds() {
-    let page = include_str!("../../../../../docs/concepts/failure-modes.md");
-    let rows = |text: &'static str| -> Vec<(&str, &str)> {
-        let cells = text.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
-        cells.filter_map(|cells| Some((cells.split_once(" | ")?.0, cells.rsplit_once(" | ")?.1))).collect()
-    };
     for Row { fault, gap, .. } in SHARED_ROWS {
-        assert!(rows(page).iter().any(|row| row.0 == *fault && row.1.starts_with(gap)), "{fault} {gap}");
+        assert!(documented(PAGE).iter().any(|row| row.0 == *fault && row.1.starts_with(gap)), "{fault} {gap}");
     }
-    let section = page.split("\n## ").find(|section| section.starts_with("Lease faults\n")).unwrap();
-    assert_eq!(rows(section)[1..], Vec::from_iter(LEASE_ROWS.iter().map(|row| (row.fault, row.gap))));
+    assert_eq!(documented(documented_section()), Vec::from_iter(LEASE_ROWS.iter().map(|row| (row.fault, row.gap))));
 }

@@ -82,12 +82,21 @@ impl World {
             }
         };
         let (mut fate, mut delay) = (Fate::Sent, 0);
+        let version = before.as_ref().map_or(0, |it| it.version);
+        if self.faults.webhook.is_some()
+            && message.call != Call::Read
+            && result.as_ref().is_ok_and(|it| it.version == version)
+        {
+            self.unchanged_version = version;
+        }
         if let Some(Object { content, .. }) = result.clone().ok().filter(|after| before.as_ref() != Some(after)) {
             let is_invisible = message.slot < self.ours
                 && self.faults.webhook.is_none()
                 && before.is_some_and(|it| compared_fields(&it.content) == compared_fields(&content));
             ensure(!is_invisible, || format!("client-go cannot see the write of {content:?}"))?;
-            let again = content.holder.filter(|holder| self.released.contains(holder) && !self.omits_uid);
+            // A release that a webhook has undone cannot stop a late acquire, which then blocks the lock for one TTL.
+            let is_excused = self.omits_uid || version == self.unchanged_version;
+            let again = content.holder.filter(|holder| self.released.contains(holder) && !is_excused);
             ensure(again.is_none(), || format!("the Lease has {again:?} again after its release"))?;
             self.notify_watches();
             self.writes += 1;

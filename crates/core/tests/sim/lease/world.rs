@@ -103,6 +103,8 @@ pub struct World {
 
     token: Token,
     pub released: BTreeSet<Owner>,
+    /// The last version that outlived a successful write, because a webhook undid the whole change.
+    pub unchanged_version: u64,
     pub leaderships: u64,
     /// The number of writes that changed the Lease.
     pub writes: u64,
@@ -152,6 +154,7 @@ impl World {
             extra_latency: 0,
             token: 0,
             released: BTreeSet::new(),
+            unchanged_version: u64::MAX,
             leaderships: 0,
             writes: 0,
             write_sent_at: 0,
