@@ -157,14 +157,14 @@ impl CasBackend {
     /// this version. The new version makes that write fail (rule 14). A restored record has to expire instead, because
     /// its holder may have had a successor.
     fn may_release(&self, stored: &Stored, owner: &Owner) -> bool {
-        let is_holder = stored.entry.holder.as_ref() == Some(owner);
-        if has(Bug::RecordReleasesBackup) && is_holder {
-            return true;
+        let mut is_holder = stored.entry.holder.as_ref() == Some(owner) && !stored.is_restored;
+        if has(Bug::RecordReleasesBackup) {
+            is_holder = stored.entry.holder.as_ref() == Some(owner);
         }
         if has(Bug::RecordKeepsLateAcquire) {
             return is_holder;
         }
-        is_holder && !stored.is_restored || self.attempted.contains(&stored.version)
+        is_holder || self.attempted.contains(&stored.version)
     }
 
     fn claim(&mut self, now: Moment, stored: Stored, claim: &Claim) -> Step {

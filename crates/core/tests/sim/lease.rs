@@ -35,5 +35,5 @@ pub fn history(seed: u64, mutant: Option<Mutant>) -> (World, Option<String>) {
 
 /// Runs the failure table's worlds and the random history of one seed, and returns the first violation.
 pub fn failure(seed: u64, mutant: Mutant) -> Option<String> {
-    rows::failure(seed).or_else(|| history(seed, Some(mutant)).1)
+    rows::failure(seed, mutant == Mutant::RecordWithoutUid).or_else(|| history(seed, Some(mutant)).1)
 }

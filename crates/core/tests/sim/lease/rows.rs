@@ -236,13 +236,21 @@ const LEASE_ROWS: &[Row] = &[
         gap: "None; if the leader is gone, 0.6 × TTL + quarantine + acquisition",
         world: |world, t| {
             world.faults.watch = world.rng.pick(&[Watch::Prompt, Watch::Silent]);
-            let (leader, backup) = (elect(world)?, world.content());
+            let (first, backup) = (elect(world)?, world.content());
             for content in [None, backup] {
                 world.recreate(content);
                 stays(world, 2 * t.ttl)?;
             }
-            world.kill(leader);
+            // A deletion just after the winning acquire must not let the loser's acquire create the Lease.
+            let (writes, leaderships) = (world.writes, world.leaderships);
+            step_down(world, first);
+            world.run_until(t.ttl, |world| world.writes == writes + 2)?;
             world.recreate(None);
+            world.run_until(2 * t.ttl, |world| world.leaderships > leaderships)?;
+            world.run_for(t.ttl)?;
+            world.kill(world.leader().ok_or("no leader after a deletion during a handover")?);
+            world.recreate(None);
+            world.measure_from_now();
             Ok(t.check_interval() + t.quarantine() + t.acquisition())
         },
     },
@@ -359,9 +367,10 @@ fn restore_former_holder(world: &mut World, t: Timers) -> Verdict<u64> {
 }
 
 /// Runs the world of a row, and returns its gap and its bound.
-fn run(row: &Row, ttl: u64, seed: u64) -> Verdict<(u64, u64)> {
+fn run(row: &Row, ttl: u64, seed: u64, omits_uid: bool) -> Verdict<(u64, u64)> {
     let timers = Timers { ttl, round_trip: ROUND_TRIP };
     let mut world = World::new(Rng64::new(seed), timers, REPLICAS, 1);
+    world.omits_uid = omits_uid;
     let result = (row.world)(&mut world, timers).and_then(|bound| {
         world.run_for(bound + 2 * ttl)?;
         let gap = world.gap();
@@ -374,8 +383,11 @@ fn run(row: &Row, ttl: u64, seed: u64) -> Verdict<(u64, u64)> {
 }
 
 /// Runs all rows with one seed, and returns the first violation.
-pub fn failure(seed: u64) -> Option<String> {
-    SHARED_ROWS.iter().chain(LEASE_ROWS).find_map(|row| TTLS.iter().find_map(|ttl| run(row, *ttl, seed).err()))
+pub fn failure(seed: u64, omits_uid: bool) -> Option<String> {
+    SHARED_ROWS
+        .iter()
+        .chain(LEASE_ROWS)
+        .find_map(|row| TTLS.iter().find_map(|ttl| run(row, *ttl, seed, omits_uid).err()))
 }
 
 #[test]
@@ -383,7 +395,7 @@ fn histories_of_each_row_stay_within_the_documented_gap() {
     let seeds = Vec::from_iter(selected_seeds((seeds() / 8).max(100)));
     let mut failures = Vec::new();
     for (row, ttl) in SHARED_ROWS.iter().chain(LEASE_ROWS).flat_map(|row| TTLS.map(|ttl| (row, ttl))) {
-        let results: Vec<_> = seeds.iter().map(|seed| run(row, ttl, *seed)).collect();
+        let results: Vec<_> = seeds.iter().map(|seed| run(row, ttl, *seed, false)).collect();
         let (gap, bound) = results.iter().flatten().copied().max().unwrap_or_default();
         println!("{:>6} of {:>6} ms, TTL {} s: {}", gap / MILLISECOND, bound / MILLISECOND, ttl / SECOND, row.fault);
         failures.extend(results.into_iter().filter_map(Result::err).take(2));
