@@ -76,7 +76,7 @@ pub fn history(seed: u64) -> Result<u64, String> {
     }
     let mut simulation = Simulation { world, rng, apps, states };
     let result = simulation.run();
-    simulation.world.trace.last(LINES).into_iter().for_each(|line| println!("{line}"));
+    simulation.world.trace.last(LINES).iter().for_each(|line| println!("{line}"));
     result.map_err(|message| format!("seed {seed}: {message}"))
 }
 

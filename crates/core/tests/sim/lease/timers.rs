@@ -38,8 +38,8 @@ impl Timers {
         self.ttl * 6 / 10
     }
 
-    /// Returns the time for a lock check and an acquire, with their jitter, and for the two calls that may precede them:
-    /// a read, and the write that frees the lock or starts its quarantine.
+    /// Returns the time for a lock check and an acquire, with their jitter, and for the two calls that may precede
+    /// them: a read, and the write that frees the lock or starts its quarantine.
     pub const fn acquisition(self) -> u64 {
         4 * self.round_trip + 2 * MILLISECOND
     }
