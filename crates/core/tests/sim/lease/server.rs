@@ -92,10 +92,14 @@ impl World {
         if let Some(Object { content, .. }) = result.clone().ok().filter(|after| before.as_ref() != Some(after)) {
             let is_invisible = message.slot < self.ours
                 && self.faults.webhook.is_none()
-                && before.is_some_and(|it| compared_fields(&it.content) == compared_fields(&content));
+                && before.as_ref().is_some_and(|it| compared_fields(&it.content) == compared_fields(&content));
             ensure(!is_invisible, || format!("client-go cannot see the write of {content:?}"))?;
             // A release that a webhook has undone cannot stop a late acquire, which then blocks the lock for one TTL.
-            let is_excused = self.omits_uid || version == self.unchanged_version;
+            let is_undone = version == self.unchanged_version;
+            // A release leaves a restored holder in place, so a late extend can still renew it.
+            let is_restored =
+                before.is_some_and(|it| it.content.holder == content.holder && it.content.renewed_us < self.created_us);
+            let is_excused = self.omits_uid || is_undone || is_restored;
             let again = content.holder.filter(|holder| self.released.contains(holder) && !is_excused);
             ensure(again.is_none(), || format!("the Lease has {again:?} again after its release"))?;
             self.notify_watches();
