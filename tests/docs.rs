@@ -190,8 +190,15 @@ fn the_other_events_are_logged_under_their_names() {
 #[test]
 fn documented_rbac_permissions_match_the_required_ones() {
     let pod = PodName { name: "a".to_owned(), namespace: "n".to_owned(), uid: "u".to_owned() };
-    let none =
-        Settings { pod, label: false, condition: false, events: false, deletion_cost: false, lease: None, proxy: None };
+    let none = Settings {
+        pod,
+        label: false,
+        condition: false,
+        events: false,
+        deletion_cost: false,
+        lease: None,
+        cluster: Default::default(),
+    };
     let flags = [
         Settings { label: true, ..none.clone() },
         Settings { condition: true, ..none.clone() },

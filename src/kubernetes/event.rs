@@ -212,11 +212,15 @@ mod tests {
     use redleader_core::name::{Identity, LockName};
 
     fn leading(token: Token) -> Snapshot {
-        Snapshot { lead: Some(Lead { token, since: SystemTime::UNIX_EPOCH, displaced: Vec::new() }), ended: None }
+        Snapshot {
+            lead: Some(Lead { token, since: SystemTime::UNIX_EPOCH, displaced: Vec::new() }),
+            ended: None,
+            keeps_label: false,
+        }
     }
 
     fn ended(token: Token, reason: StepDown) -> Snapshot {
-        Snapshot { lead: None, ended: Some(Ended { token, reason }) }
+        Snapshot { lead: None, ended: Some(Ended { token, reason }), keeps_label: false }
     }
 
     fn sent(queue: &mut EventQueue) -> Vec<(Transition, Token, u32)> {

@@ -208,7 +208,7 @@ mod tests {
     fn a_leadership_ends_at_its_deadline_or_on_a_step_down() {
         let mut tracker = tracker();
         tracker.observe(&leading(7, at(10)), at(4));
-        let ended = |reason| Snapshot { lead: None, ended: Some(Ended { token: 7, reason }) };
+        let ended = |reason| Snapshot { lead: None, ended: Some(Ended { token: 7, reason }), keeps_label: false };
         assert_eq!(tracker.observe(&leading(7, at(10)), at(10)), ended(StepDown::RenewTimeout));
         let mut tracker = self::tracker();
         tracker.observe(&leading(7, at(10)), at(4));

@@ -25,6 +25,7 @@ mod written_for_0_2_0 {
     mod held_task;
     #[rustfmt::skip]
     mod redleader;
+    #[expect(clippy::wildcard_enum_match_arm, reason = "its wildcard covers the errors that were added later")]
     mod whole_library;
 }
 
