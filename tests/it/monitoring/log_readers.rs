@@ -17,7 +17,7 @@ use test_support::witness::{
 };
 use test_support::{
     Replica, ReplicaOptions, Rng, Servers, assert_safe, binary, boot_ms, eventually, figure, let_time_pass,
-    mutant_binary, scale,
+    mutant_binary, scale, stays_true,
 };
 
 /// Much longer than an election takes.
@@ -252,6 +252,7 @@ fn dropped_lines_are_counted_and_reported_once_the_log_is_read() {
     eventually("it leads", SOON, || replica.leads().then_some(()));
     let dropped = || replica.metric("log_lines_dropped_total", &[]);
     eventually("lines are dropped", SOON, || (dropped() > 0.0).then_some(()));
+    stays_true("it keeps leading for longer than its TTL", Duration::from_millis(1200), || replica.leads());
     let mut bound = None;
     let reported = stderr.read_until("the log reports the missing lines", SOON, |line| {
         let line: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
