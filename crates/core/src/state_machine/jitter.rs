@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use crate::timing::Timing;
 
-/// The average gap between the lock checks of a crowd (rule 20). On a local network the first standby needs about this
-/// long to check and acquire the lock, so few others have started by then. It is also the average cost to a failover,
-/// whatever the crowd's size. With a tenth of this gap, a third of 100 standbys campaign at once and load the hosts for
-/// longer.
-const CROWD_SPACING: Duration = Duration::from_micros(250);
+/// The average gap between the lock checks of a crowd (rule 20). On a local network the first standby needs less than
+/// this to check and acquire the lock, so few others have started by then. It is also the average cost to a failover,
+/// whatever the crowd's size. With half of this gap, the checks of 100 standbys saturate two CPUs and delay the winner.
+const CROWD_SPACING: Duration = Duration::from_micros(500);
 /// The spread of a small crowd. It exceeds the inaccuracy of timers.
 const MIN_CROWD_SPREAD: Duration = Duration::from_micros(300);
 /// The spread of a very large crowd, or of one whose count is stale. Even the last standby loses little time.
@@ -44,7 +43,8 @@ impl Jitter {
             return Duration::ZERO;
         }
         let spread = Self::crowd_spread(members, timing);
-        self.between(HEAD_START.min(spread / 2)..=spread)
+        // The largest of three draws is rarely small, so few followers compete with the first standby for the CPU.
+        (0..3).map(|_| self.between(HEAD_START.min(spread / 2)..=spread)).max().unwrap_or(spread)
     }
 
     /// Returns the longest delay in a crowd of `members`.

@@ -1011,7 +1011,7 @@ fn a_key_problem_is_reported_once_until_it_is_resolved() {
 
 #[test]
 fn rule_20_jitter_grows_with_the_number_of_standbys() {
-    for (standbys, latest) in [(0, 300), (100, 25_000), (100_000, 50_000)] {
+    for (standbys, latest) in [(0, 300), (50, 25_000), (100_000, 50_000)] {
         let mut harness = Harness::new(false);
         harness.core.lock.standbys = standbys;
         let mut waits: Vec<u64> = (0..2000).map(|_| harness.core.crowd_jitter().as_micros() as u64).collect();
@@ -1033,15 +1033,15 @@ fn rule_20_few_standbys_check_at_once_however_many_nodes_announce_the_release() 
             harness.core.sequences.jitter = Jitter::new(*seed);
             (0..3).for_each(|_| harness.core.handle_wake(harness.now));
             harness.sleep(time);
-            matches!(harness.core.phase, Phase::Checking(_))
+            harness.rounds(Op::Check) > 1
         };
         (0..1000).filter(has_checked).count()
     };
     let first = checks_within(Duration::ZERO);
     assert!((10..=30).contains(&first), "{first} of 1000 standbys check at once");
     assert_eq!(checks_within(Duration::from_micros(999)), first);
-    assert!(checks_within(ms(2)) < 90);
-    assert_eq!(checks_within(ms(25)), 1000);
+    assert!(checks_within(ms(10)) < first + 20, "few followers start early");
+    assert_eq!(checks_within(ms(50)), 1000);
 }
 
 #[test]

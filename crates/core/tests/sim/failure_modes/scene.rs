@@ -70,7 +70,7 @@ impl Scene {
             quarantine: ttl + ttl / 10,
             handover_delay,
             reconnection: extend.max(SECOND.max(ttl / 4)),
-            acquisition: 2 * node_timeout + 250 * replicas as u64,
+            acquisition: 2 * node_timeout + 500 * replicas as u64,
         };
         let mut world = contention::world(seed, replicas, nodes, rng.pick(&[250, node_timeout / 20]));
         world.profile.ttls = vec![Duration::from_micros(ttl)];
