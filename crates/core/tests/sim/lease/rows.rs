@@ -7,13 +7,16 @@ use redleader_core::event::StepDown;
 use redleader_core::moment::micros;
 use redleader_core::request::Request;
 use test_model::api_server::{Faults, Outage, Watch, Webhook};
+use test_model::figures::figure;
 use test_model::rng::Rng64;
 
 use super::timers::Timers;
 use super::world::World;
 use super::{MILLISECOND, SECOND, Verdict, client_go, ensure};
-use crate::run::numeric_setting;
+use crate::failure_modes::documented;
+use crate::run::{seeds, selected_seeds};
 
+const PAGE: &str = include_str!("../../../../../docs/concepts/failure-modes.md");
 const TTLS: [u64; 2] = [15 * SECOND, 60 * SECOND];
 const ROUND_TRIP: u64 = 10 * MILLISECOND;
 const FOREVER: u64 = 3_600 * SECOND;
@@ -88,6 +91,14 @@ const SHARED_ROWS: &[Row] = &[
         world: |world, t| {
             let time = world.rng.between(t.ttl / 2, 2 * t.ttl);
             elect(world).map(|leader| world.pause(leader, time)).map(|()| t.ttl + t.acquisition())
+        },
+    },
+    Row {
+        fault: "The leader's app is unhealthy.",
+        gap: "Handover delay or validity, + acquisition",
+        world: |world, t| {
+            let request = Request::Resign { reason: StepDown::AppUnhealthy, cooldown: Duration::ZERO };
+            elect(world).map(|leader| world.request(leader, request)).map(|()| t.acquisition())
         },
     },
     Row {
@@ -225,13 +236,21 @@ const LEASE_ROWS: &[Row] = &[
         gap: "None; if the leader is gone, 0.6 × TTL + quarantine + acquisition",
         world: |world, t| {
             world.faults.watch = world.rng.pick(&[Watch::Prompt, Watch::Silent]);
-            let (leader, backup) = (elect(world)?, world.content());
+            let (first, backup) = (elect(world)?, world.content());
             for content in [None, backup] {
                 world.recreate(content);
                 stays(world, 2 * t.ttl)?;
             }
-            world.kill(leader);
+            // A deletion just after the winning acquire must not let the loser's acquire create the Lease.
+            let (writes, leaderships) = (world.writes, world.leaderships);
+            step_down(world, first);
+            world.run_until(t.ttl, |world| world.writes == writes + 2)?;
             world.recreate(None);
+            world.run_until(2 * t.ttl, |world| world.leaderships > leaderships)?;
+            world.run_for(t.ttl)?;
+            world.kill(world.leader().ok_or("no leader after a deletion during a handover")?);
+            world.recreate(None);
+            world.measure_from_now();
             Ok(t.check_interval() + t.quarantine() + t.acquisition())
         },
     },
@@ -348,9 +367,10 @@ fn restore_former_holder(world: &mut World, t: Timers) -> Verdict<u64> {
 }
 
 /// Runs the world of a row, and returns its gap and its bound.
-fn run(row: &Row, ttl: u64, seed: u64) -> Verdict<(u64, u64)> {
+fn run(row: &Row, ttl: u64, seed: u64, omits_uid: bool) -> Verdict<(u64, u64)> {
     let timers = Timers { ttl, round_trip: ROUND_TRIP };
     let mut world = World::new(Rng64::new(seed), timers, REPLICAS, 1);
+    world.omits_uid = omits_uid;
     let result = (row.world)(&mut world, timers).and_then(|bound| {
         world.run_for(bound + 2 * ttl)?;
         let gap = world.gap();
@@ -363,22 +383,29 @@ fn run(row: &Row, ttl: u64, seed: u64) -> Verdict<(u64, u64)> {
 }
 
 /// Runs all rows with one seed, and returns the first violation.
-pub fn failure(seed: u64) -> Option<String> {
-    SHARED_ROWS.iter().chain(LEASE_ROWS).find_map(|row| TTLS.iter().find_map(|ttl| run(row, *ttl, seed).err()))
+pub fn failure(seed: u64, omits_uid: bool) -> Option<String> {
+    SHARED_ROWS
+        .iter()
+        .chain(LEASE_ROWS)
+        .find_map(|row| TTLS.iter().find_map(|ttl| run(row, *ttl, seed, omits_uid).err()))
 }
 
 #[test]
-fn each_row_of_the_failure_table_holds_on_a_lease() {
-    let first = numeric_setting("SEED").or_else(|| numeric_setting("FIRST")).unwrap_or(1);
-    let seeds = first..first + numeric_setting("SEED").map_or(numeric_setting("SEEDS").unwrap_or(200), |_| 1);
+fn histories_of_each_row_stay_within_the_documented_gap() {
+    let seeds = Vec::from_iter(selected_seeds((seeds() / 8).max(100)));
     let mut failures = Vec::new();
     for (row, ttl) in SHARED_ROWS.iter().chain(LEASE_ROWS).flat_map(|row| TTLS.map(|ttl| (row, ttl))) {
-        let results: Vec<_> = seeds.clone().map(|seed| run(row, ttl, seed)).collect();
+        let results: Vec<_> = seeds.iter().map(|seed| run(row, ttl, *seed, false)).collect();
         let (gap, bound) = results.iter().flatten().copied().max().unwrap_or_default();
         println!("{:>6} of {:>6} ms, TTL {} s: {}", gap / MILLISECOND, bound / MILLISECOND, ttl / SECOND, row.fault);
         failures.extend(results.into_iter().filter_map(Result::err).take(2));
     }
     assert!(failures.is_empty(), "{failures:#?}");
+    let rows = SHARED_ROWS.len() + LEASE_ROWS.len();
+    figure(
+        "simulation of failure modes on a Lease",
+        &format!("{rows} rows with {} seeds each: 0 violations", seeds.len()),
+    );
 }
 
 #[test]
@@ -413,16 +440,15 @@ fn a_handover_on_a_lease_needs_no_read() {
     }
 }
 
+/// Returns the page's section on the faults of a Lease.
+pub fn documented_section() -> &'static str {
+    PAGE.split("\n## ").find(|section| section.starts_with("Lease faults\n")).unwrap()
+}
+
 #[test]
 fn the_failure_table_has_the_rows_of_the_lease_worlds() {
-    let page = include_str!("../../../../../docs/concepts/failure-modes.md");
-    let rows = |text: &'static str| -> Vec<(&str, &str)> {
-        let cells = text.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
-        cells.filter_map(|cells| Some((cells.split_once(" | ")?.0, cells.rsplit_once(" | ")?.1))).collect()
-    };
     for Row { fault, gap, .. } in SHARED_ROWS {
-        assert!(rows(page).iter().any(|row| row.0 == *fault && row.1.starts_with(gap)), "{fault} {gap}");
+        assert!(documented(PAGE).iter().any(|row| row.0 == *fault && row.1.starts_with(gap)), "{fault} {gap}");
     }
-    let section = page.split("\n## ").find(|section| section.starts_with("Lease faults\n")).unwrap();
-    assert_eq!(rows(section)[1..], Vec::from_iter(LEASE_ROWS.iter().map(|row| (row.fault, row.gap))));
+    assert_eq!(documented(documented_section()), Vec::from_iter(LEASE_ROWS.iter().map(|row| (row.fault, row.gap))));
 }
