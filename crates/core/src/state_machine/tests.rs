@@ -1032,6 +1032,7 @@ fn rule_20_few_standbys_check_at_once_however_many_nodes_announce_the_release() 
             let mut harness = harness.clone();
             harness.core.sequences.jitter = Jitter::new(*seed);
             (0..3).for_each(|_| harness.core.handle_wake(harness.now));
+            harness.collect();
             harness.sleep(time);
             harness.rounds(Op::Check) > 1
         };
