@@ -46,6 +46,7 @@ fn the_served_metrics_match_the_definitions() {
     leadership.nodes[0].clock_offset_us = Some(1);
     leadership.nodes[0].clock_rate_ppm = Some(1);
     metrics.publisher(Target::Label).pending(false);
+    metrics.proxy().unwrap();
     let text = metrics.render(&leadership, now, now);
     let served: BTreeSet<&str> = text
         .lines()

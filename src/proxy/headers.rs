@@ -31,7 +31,8 @@ pub(super) fn prepare_request<B>(request: &mut Request<B>, client: Option<&Heade
     let wants_trailers = has_item(headers, TE, "trailers");
     remove_hop_by_hop(headers, may_upgrade);
     // hyper forwards only declared trailers, and some servers merge them into the headers.
-    if [TOKEN.as_str(), FORWARDED_FOR.as_str()].iter().chain(&ALIASES).any(|name| has_item(headers, TRAILER, name)) {
+    let own = || ["redleader-token", "x-forwarded-for"].into_iter().chain(ALIASES);
+    if items(headers, TRAILER).any(|name| own().any(|own| name.eq_ignore_ascii_case(own))) {
         headers.remove(TRAILER);
     }
     if wants_trailers {
@@ -64,9 +65,10 @@ pub(super) fn is_event_stream(headers: &HeaderMap) -> bool {
 fn remove_hop_by_hop(headers: &mut HeaderMap, keeps_upgrade: bool) {
     // `Connection` must not remove a header that frames or routes the message.
     let is_essential = |name: &HeaderName| [HOST, CONTENT_LENGTH, TRANSFER_ENCODING].contains(name);
+    let named: Vec<&str> = items(headers, CONNECTION).collect();
     let is_hop = |name: &&HeaderName| {
         let is_listed = HOP_BY_HOP.contains(&name.as_str()) || ALIASES.contains(&name.as_str());
-        is_listed || has_item(headers, CONNECTION, name.as_str()) && !is_essential(name)
+        is_listed || named.iter().any(|item| item.eq_ignore_ascii_case(name.as_str())) && !is_essential(name)
     };
     let removed: Vec<HeaderName> = headers.keys().filter(is_hop).cloned().collect();
     for name in removed.into_iter().filter(|name| !(keeps_upgrade && *name == UPGRADE)) {

@@ -110,7 +110,7 @@ const TIMING: [(&str, &str); 5] = [
 const ENDPOINTS: [(&str, &str); 2] = [("--listen", ":9797"), ("--control", "@redleader-PORT, the port of --listen")];
 
 /// The flags for publishing to Kubernetes. `doctor` checks the RBAC permissions that they need.
-const KUBERNETES: [(&str, &str); 9] = [
+const KUBERNETES: [(&str, &str); 11] = [
     ("--pod-name", "POD_NAME"),
     ("--pod-namespace", "POD_NAMESPACE"),
     ("--pod-uid", "POD_UID"),
@@ -120,7 +120,11 @@ const KUBERNETES: [(&str, &str); 9] = [
     ("--kube-deletion-cost", "off"),
     ("--kube-lease", "off"),
     ("--kube-proxy", "off"),
+    ("--kubeconfig", "the pod's service account, else KUBECONFIG or ~/.kube/config"),
+    ("--context", "its current context"),
 ];
+
+const PROXY: [(&str, &str); 3] = [("--proxy", ""), ("--peer-address", ""), ("--proxy-max-connections", "10000")];
 
 const RUN: [(&str, &str); 8] = [
     ("--renew-every", "ttl/4"),
@@ -166,7 +170,7 @@ const WORK: [(&str, &str); 11] = [
 fn flags_env_vars_and_defaults_match_the_contract() {
     let of = |lists: &[&[(&'static str, &'static str)]]| -> Vec<(&str, &str)> { lists.concat() };
     for (command, expected, without_variable) in [
-        ("run", of(&[&NODES, &LEASE, &TIMING, &ENDPOINTS, &RUN, &PRIORITY, &WORK, &APP, &KUBERNETES]), &[][..]),
+        ("run", of(&[&NODES, &LEASE, &TIMING, &ENDPOINTS, &RUN, &PRIORITY, &WORK, &APP, &KUBERNETES, &PROXY]), &[][..]),
         (
             "status",
             of(&[&NODES, &LEASE, &TIMING, &ENDPOINTS, &KUBERNETES[8..], &[OUTPUT, ("--watch", "")]]),
@@ -182,6 +186,7 @@ fn flags_env_vars_and_defaults_match_the_contract() {
                 &RUN[..2],
                 &KUBERNETES,
                 &PRIORITY,
+                &PROXY[..2],
                 &[("--next", ""), ("--for", "2s"), ("--output", "text")],
             ]),
             &["--next", "--for", "--output"],
@@ -201,7 +206,11 @@ fn flags_env_vars_and_defaults_match_the_contract() {
             of(&[&ENDPOINTS, &[("--for", ""), ("--to", ""), ("--timeout", ""), OUTPUT]]),
             &["--for", "--to", "--timeout", "--output"],
         ),
-        ("drain", of(&[&ENDPOINTS, &[("--undo", ""), OUTPUT]]), &["--undo", "--output"]),
+        (
+            "drain",
+            of(&[&ENDPOINTS, &[("--undo", ""), ("--handover", ""), OUTPUT]]),
+            &["--undo", "--handover", "--output"],
+        ),
         ("demo", of(&[&NODES[1..], &[("--ttl", "2s"), OUTPUT]]), &["--ttl", "--output"]),
         ("install", vec![OUTPUT], &["--output"]),
         ("completions", of(&[]), &[]),
