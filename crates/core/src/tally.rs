@@ -169,6 +169,12 @@ impl Tally {
         ends.get(self.quorum - 1).copied()
     }
 
+    /// Returns the number of nodes that can be free by `at`.
+    #[must_use]
+    pub fn free_by(&self, at: Moment) -> usize {
+        self.ballots.iter().filter(|ballot| ballot.free_at(at).is_some_and(|free_at| free_at <= at)).count()
+    }
+
     fn distinct(&self, run_of: impl Fn(&Ballot) -> Option<RunId>) -> usize {
         let mut runs: Vec<RunId> = self.ballots.iter().filter_map(run_of).collect();
         runs.sort_unstable();

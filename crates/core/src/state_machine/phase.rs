@@ -99,8 +99,15 @@ impl LockCheck {
     pub(super) fn settles_at(&self, quorum: usize, timing: &Timing) -> Moment {
         let ends_at = self.timer.ends_at(timing);
         let needs_pending = self.tally.free() + self.tally.quarantined() + self.tally.pending() >= quorum;
-        let is_free_soon = self.tally.free_at(self.timer.started).is_some_and(|free_at| free_at <= ends_at);
-        if needs_pending && !is_free_soon { ends_at } else { self.timer.settles_at(timing) }
+        let free_at = self.tally.free_at(self.timer.started);
+        // One key that lasts longer than the others must not determine the sleep.
+        let may_be_earlier = |at| self.tally.free_by(at - timing.round_timeout()) + self.tally.pending() >= quorum;
+        let is_free_soon = free_at.is_some_and(|free_at| free_at <= ends_at);
+        if (needs_pending || free_at.is_some_and(may_be_earlier)) && !is_free_soon {
+            ends_at
+        } else {
+            self.timer.settles_at(timing)
+        }
     }
 }
 

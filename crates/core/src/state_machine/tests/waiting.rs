@@ -51,6 +51,17 @@ fn a_lock_check_waits_for_a_distant_node_while_others_are_in_quarantine() {
 }
 
 #[test]
+fn a_lock_check_waits_for_a_distant_node_if_one_key_lasts_longer_than_another() {
+    let mut harness = Harness::new(false);
+    harness.advance_round_trip();
+    harness.responds(0, Verdict::Seen, held_by_rival(1000));
+    harness.responds(1, Verdict::Seen, held_by_rival(200));
+    harness.sleep(ms(30));
+    harness.responds(2, Verdict::Seen, held_by_rival(170));
+    assert!(harness.wait() <= ms(171), "a quorum is free when the shorter keys expire: {:?}", harness.wait());
+}
+
+#[test]
 fn a_release_is_repeated_until_a_quorum_has_confirmed_it() {
     let mut harness = Harness::new(false).lead();
     let owner = harness.claim(0).owner;
