@@ -401,6 +401,10 @@ impl Core {
         let Some((_, claim)) = self.lock.unreleased.as_deref() else { return };
         let nodes: Vec<NodeIndex> = (0..self.nodes.len()).collect();
         if nodes.iter().any(|node| matches!(tally.ballot(*node), Ballot::Held { owner, .. } if *owner == claim.owner)) {
+            // That leadership has already ended, so the notification of this release must not shorten the reported gap.
+            if let Some(holder) = self.lock.holder.as_mut().filter(|holder| holder.owner == claim.owner) {
+                holder.until = now;
+            }
             self.start_release(now, NO_ATTEMPT, &nodes, release_of(claim, Ended::Released, None));
         }
     }
