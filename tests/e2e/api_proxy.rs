@@ -8,16 +8,17 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::{Request, Response};
-use futures_util::StreamExt as _;
+use axum::http::{Method, Request, Response};
+use futures_util::{StreamExt as _, stream};
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
+use redleader::clock::{self, Moment};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -26,6 +27,8 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::cluster::{Cluster, HOST};
+use crate::release::LONG;
+use test_support::Rng;
 use test_support::wait::be_slow;
 
 /// The port of the cluster's API server.
@@ -44,13 +47,54 @@ pub enum ApiFault {
     Status(u16, u32),
     /// New connections are refused, and open ones are closed.
     Refused,
+    /// This percentage of requests gets 429.
+    Throttled(u64),
+    /// One of two API servers answers with this HTTP status. It has all open connections, and gets half of the new ones.
+    OneOfTwo(u16),
+    /// Watch events are delayed by this duration.
+    LaggingWatch(Duration),
+}
+
+/// An action on a single request.
+#[derive(Clone, Copy, Debug)]
+pub enum Once {
+    /// The request is handled like any other.
+    Pass,
+    /// The fault begins with this request.
+    Begin(ApiFault),
+    /// The request gets 429.
+    Throttle,
+    /// The request is applied, but its response never arrives.
+    LoseReply,
 }
 
 /// A proxy that runs until it is dropped.
 pub struct ApiProxy {
     port: u16,
     fault: watch::Sender<ApiFault>,
-    counts: Arc<Mutex<BTreeMap<IpAddr, RequestCounts>>>,
+    state: Arc<Mutex<State>>,
+}
+
+/// State shared by the test and all connections.
+struct State {
+    acceptor: TlsAcceptor,
+    counts: BTreeMap<IpAddr, RequestCounts>,
+    rng: Rng,
+    trigger: Option<Trigger>,
+    /// Watches that began before this time deliver no events.
+    silent_before: Moment,
+}
+
+/// The action on the next request with a method.
+struct Trigger {
+    method: Method,
+    action: Once,
+    fault: watch::Sender<ApiFault>,
+    arrived: std::sync::mpsc::Sender<Moment>,
+}
+
+fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Counts of one pod's in-flight requests.
@@ -70,16 +114,22 @@ impl ApiProxy {
     /// Like [`Self::open`], but forwards to the API server on the port `upstream`.
     pub fn with_upstream(cluster: &Cluster, port: u16, upstream: u16) -> Self {
         let (fault, seen) = watch::channel(ApiFault::None);
-        let counts = Arc::new(Mutex::new(BTreeMap::new()));
         let pki = cluster.root().join("pki");
-        let forwarder = Forwarder { fault: seen, counts: Arc::clone(&counts), server: connector(&pki), upstream };
-        let (acceptor, address) = (acceptor(&pki), SocketAddr::new(HOST.parse().expect("an address"), port));
+        let state = Arc::new(Mutex::new(State {
+            acceptor: acceptor(&pki.join("api.crt"), &pki.join("api.key")),
+            counts: BTreeMap::new(),
+            rng: Rng::new(port.into()),
+            trigger: None,
+            silent_before: Moment::default(),
+        }));
+        let forwarder = Forwarder { fault: seen, state: Arc::clone(&state), server: connector(&pki), upstream };
+        let address = SocketAddr::new(HOST.parse().expect("an address"), port);
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-            runtime.block_on(serve(address, acceptor, forwarder));
+            runtime.block_on(serve(address, forwarder));
         };
         std::thread::Builder::new().name("proxy".to_owned()).spawn(run).expect("a thread");
-        Self { port, fault, counts }
+        Self { port, fault, state }
     }
 
     /// Returns the chart values that route all pods of a release through the proxy.
@@ -97,25 +147,46 @@ impl ApiProxy {
         self.fault.send_replace(fault);
     }
 
+    /// Applies `action` to the next request with this method. Waits for that request, and returns its arrival time.
+    pub fn on_next(&self, method: Method, action: Once) -> Moment {
+        self.arm(method, action).recv_timeout(LONG).expect("a request arrives")
+    }
+
+    /// Like [`Self::on_next`], but returns at once.
+    pub fn arm(&self, method: Method, action: Once) -> std::sync::mpsc::Receiver<Moment> {
+        let (arrived, arrival) = std::sync::mpsc::channel();
+        lock(&self.state).trigger = Some(Trigger { method, action, fault: self.fault.clone(), arrived });
+        arrival
+    }
+
+    /// Makes the open watches silent without closing them, as if their API server had vanished.
+    pub fn silence_watches(&self) {
+        lock(&self.state).silent_before = clock::now();
+    }
+
+    /// Presents this certificate on new connections.
+    pub fn set_certificate(&self, certificate: &Path, key: &Path) {
+        lock(&self.state).acceptor = acceptor(certificate, key);
+    }
+
     /// Returns one pod's maximum number of concurrent requests, and its total number of requests.
     pub fn request_counts(&self, address: &str) -> (usize, usize) {
-        let counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         let RequestCounts { peak, total, .. } =
-            counts.get(&address.parse().expect("an address")).copied().unwrap_or_default();
+            lock(&self.state).counts.get(&address.parse().expect("an address")).copied().unwrap_or_default();
         (peak, total)
     }
 }
 
-/// State shared by all connections.
+/// The request handler of all connections.
 #[derive(Clone)]
 struct Forwarder {
     fault: watch::Receiver<ApiFault>,
-    counts: Arc<Mutex<BTreeMap<IpAddr, RequestCounts>>>,
+    state: Arc<Mutex<State>>,
     server: TlsConnector,
     upstream: u16,
 }
 
-async fn serve(address: SocketAddr, acceptor: TlsAcceptor, forwarder: Forwarder) {
+async fn serve(address: SocketAddr, forwarder: Forwarder) {
     let mut fault = forwarder.fault.clone();
     while fault.wait_for(|fault| *fault != ApiFault::Refused).await.is_ok() {
         let listener = TcpListener::bind(address).await.expect("the port is free");
@@ -127,20 +198,22 @@ async fn serve(address: SocketAddr, acceptor: TlsAcceptor, forwarder: Forwarder)
                     Err(_) => return,
                 },
                 Ok((stream, from)) = listener.accept() => {
-                    connections.spawn(connection(stream, from.ip(), acceptor.clone(), forwarder.clone()));
+                    connections.spawn(connection(stream, from.ip(), forwarder.clone()));
                 }
             }
         }
     }
 }
 
-async fn connection(stream: TcpStream, from: IpAddr, acceptor: TlsAcceptor, forwarder: Forwarder) {
+async fn connection(stream: TcpStream, from: IpAddr, forwarder: Forwarder) {
+    let acceptor = lock(&forwarder.state).acceptor.clone();
+    let is_healthy = matches!(forwarder.now(), ApiFault::OneOfTwo(_)) && lock(&forwarder.state).rng.one_in(2);
     let Ok(stream) = acceptor.accept(stream).await else { return };
     let service = hyper::service::service_fn(move |request| {
         let forwarder = forwarder.clone();
         async move {
             let _in_flight = InFlightGuard::take(&forwarder, from);
-            forwarder.answer(request).await
+            forwarder.answer(request, is_healthy).await
         }
     });
     let _ = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
@@ -151,18 +224,37 @@ impl Forwarder {
         *self.fault.borrow()
     }
 
-    async fn answer(&self, request: Request<Incoming>) -> io::Result<Response<Body>> {
+    /// Fires the trigger if it waits for this method, and returns the action on the request.
+    fn action_for(&self, method: &Method) -> Once {
+        let Some(trigger) = lock(&self.state).trigger.take_if(|trigger| trigger.method == method) else {
+            return Once::Pass;
+        };
+        if let Once::Begin(fault) = trigger.action {
+            trigger.fault.send_replace(fault);
+        }
+        let _ = trigger.arrived.send(clock::now());
+        trigger.action
+    }
+
+    /// Answers a request. `is_healthy` is true if its connection reached the healthy one of two API servers.
+    async fn answer(&self, request: Request<Incoming>, is_healthy: bool) -> io::Result<Response<Body>> {
+        let action = self.action_for(request.method());
+        let is_watch = request.uri().query().is_some_and(|query| query.contains("watch=true"));
         match self.now() {
-            ApiFault::Status(status, seconds) => {
-                return Response::builder()
-                    .status(status)
-                    .header("retry-after", seconds)
-                    .body(Body::empty())
-                    .map_err(io::Error::other);
+            _ if matches!(action, Once::Throttle) => return rejection(429, 1),
+            ApiFault::Status(status, seconds) => return rejection(status, seconds),
+            ApiFault::Throttled(percent) if lock(&self.state).rng.between(1, 100) <= percent => {
+                return rejection(429, 1);
             }
+            ApiFault::OneOfTwo(status) if !is_healthy => return rejection(status, 1),
             // If the client disconnects in the meantime, hyper drops this future.
             ApiFault::Stalled(time) => be_slow(time).await,
-            ApiFault::None | ApiFault::Slow(_) | ApiFault::Refused => {}
+            ApiFault::Refused => return Err(io::ErrorKind::ConnectionReset.into()),
+            ApiFault::None
+            | ApiFault::Slow(_)
+            | ApiFault::Throttled(_)
+            | ApiFault::OneOfTwo(_)
+            | ApiFault::LaggingWatch(_) => {}
         }
         let stream = TcpStream::connect((HOST, self.upstream)).await?;
         let stream = self.server.connect(ServerName::try_from(HOST).map_err(io::Error::other)?, stream).await?;
@@ -170,9 +262,12 @@ impl Forwarder {
             hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
         tokio::spawn(connection);
         let (head, body) = sender.send_request(request).await.map_err(io::Error::other)?.into_parts();
+        if matches!(action, Once::LoseReply) {
+            std::future::pending::<()>().await;
+        }
         self.wait().await;
-        let forwarder = self.clone();
-        let parts = Body::new(body).into_data_stream().then(move |part| {
+        let (forwarder, body) = (self.clone(), if is_watch { self.events(Body::new(body)) } else { Body::new(body) });
+        let parts = body.into_data_stream().then(move |part| {
             let forwarder = forwarder.clone();
             async move {
                 forwarder.wait().await;
@@ -182,12 +277,39 @@ impl Forwarder {
         Ok(Response::from_parts(head, Body::from_stream(parts)))
     }
 
+    /// Applies the faults of a watch to its events.
+    fn events(&self, body: Body) -> Body {
+        let (began, forwarder, (sender, queue)) = (clock::now(), self.clone(), mpsc::unbounded_channel());
+        tokio::spawn(async move {
+            let mut events = body.into_data_stream();
+            loop {
+                let event = tokio::select! {
+                    event = events.next() => event,
+                    () = sender.closed() => None,
+                };
+                let Some(event) = event else { return };
+                let lag = if let ApiFault::LaggingWatch(lag) = forwarder.now() { lag } else { Duration::ZERO };
+                if began >= lock(&forwarder.state).silent_before {
+                    let _ = sender.send((clock::now() + lag, event));
+                }
+            }
+        });
+        Body::from_stream(stream::unfold(queue, |mut queue| async move {
+            let (due, event) = queue.recv().await?;
+            be_slow(due.since(clock::now())).await;
+            Some((event, queue))
+        }))
+    }
+
     async fn wait(&self) {
-        match self.now() {
-            ApiFault::Slow(time) | ApiFault::Stalled(time) => be_slow(time).await,
-            ApiFault::None | ApiFault::Status(..) | ApiFault::Refused => {}
+        if let ApiFault::Slow(time) | ApiFault::Stalled(time) = self.now() {
+            be_slow(time).await;
         }
     }
+}
+
+fn rejection(status: u16, retry_after: u32) -> io::Result<Response<Body>> {
+    Response::builder().status(status).header("retry-after", retry_after).body(Body::empty()).map_err(io::Error::other)
 }
 
 /// A guard that counts a request as in flight until it is dropped.
@@ -195,26 +317,25 @@ struct InFlightGuard<'a>(&'a Forwarder, IpAddr);
 
 impl<'a> InFlightGuard<'a> {
     fn take(forwarder: &'a Forwarder, from: IpAddr) -> Self {
-        let mut counts = forwarder.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        let entry = counts.entry(from).or_default();
+        let mut state = lock(&forwarder.state);
+        let entry = state.counts.entry(from).or_default();
         entry.now += 1;
         entry.total += 1;
         entry.peak = entry.peak.max(entry.now);
-        drop(counts);
+        drop(state);
         Self(forwarder, from)
     }
 }
 
 impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
-        let mut counts = self.0.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        counts.entry(self.1).or_default().now -= 1;
+        lock(&self.0.state).counts.entry(self.1).or_default().now -= 1;
     }
 }
 
-fn acceptor(pki: &Path) -> TlsAcceptor {
-    let chain = CertificateDer::pem_file_iter(pki.join("api.crt")).expect("the API server's certificate");
-    let key = PrivateKeyDer::from_pem_file(pki.join("api.key")).expect("the API server's key");
+fn acceptor(certificate: &Path, key: &Path) -> TlsAcceptor {
+    let chain = CertificateDer::pem_file_iter(certificate).expect("the API server's certificate");
+    let key = PrivateKeyDer::from_pem_file(key).expect("the API server's key");
     let config = ServerConfig::builder_with_provider(ring::default_provider().into());
     let config = config.with_safe_default_protocol_versions().expect("default TLS versions").with_no_client_auth();
     let config = config.with_single_cert(chain.map(|one| one.expect("a certificate")).collect(), key);

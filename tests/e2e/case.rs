@@ -43,6 +43,10 @@ pub enum Stage {
     Together,
     /// Changes admission for all namespaces.
     Admission,
+    /// Compares times on a Lease, which the CPU load of other cases would distort.
+    Trials,
+    /// Makes etcd reject all writes.
+    Etcd,
     /// Stops the API server.
     Api,
     /// Needs the output of `make release`, which uses all CPUs for many minutes.
@@ -84,7 +88,9 @@ pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
     }
     let cluster = Cluster::up();
     let mut outcomes = Vec::new();
-    for stage in [Stage::Together, Stage::Admission, Stage::Api, Stage::Released, Stage::Node] {
+    for stage in
+        [Stage::Together, Stage::Admission, Stage::Trials, Stage::Etcd, Stage::Api, Stage::Released, Stage::Node]
+    {
         let queue = Mutex::new(selected.iter().filter(|case| case.stage == stage).rev().collect::<Vec<_>>());
         let results = Mutex::new(Vec::new());
         thread::scope(|scope| {

@@ -47,12 +47,16 @@ impl Cluster {
     /// namespace.
     pub fn up() -> Self {
         let began = boot_ms();
-        script("cluster", &["up"]);
         let root = PathBuf::from(setting("CLUSTER_DIR").unwrap_or_else(|| "/tmp/redleader-e2e".into()));
-        figure("cluster", &format!("two nodes Ready after {:.1} s", seconds_since(began)));
-        images(&root);
-        for released in released::ALL {
-            import(&root, released);
+        if setting("API_ONLY").is_some() {
+            script("cluster", &["api"]);
+        } else {
+            script("cluster", &["up"]);
+            figure("cluster", &format!("two nodes Ready after {:.1} s", seconds_since(began)));
+            images(&root);
+            for released in released::ALL {
+                import(&root, released);
+            }
         }
         let netns = Path::new("/run/netns").join(root.file_name().expect("the cluster's directory has a name"));
         enter(&netns).unwrap_or_else(|err| panic!("{}: {err}", netns.display()));

@@ -11,6 +11,7 @@
 //! * `foreign`, `workload`: a third-party chart, and a workload that got the sidecar without our chart.
 //! * `bench`: Redis nodes without replicas, for cases that start their own pods.
 //! * `lease_fixture`: redleader and client-go as host processes on one Lease.
+//! * `admission`: admission webhooks and policies for one namespace.
 //! * `gitops`: an install like Argo CD's, rendered without cluster access.
 //! * `typed`, `values_checker`: generated values files, and their validation.
 //! * `caller`, `poller`, `repeated`: background clients of the Service and of a replica's endpoints, and their loop.
@@ -21,6 +22,7 @@
 //!
 //! `e2e` runs all cases, except that those that need a release build run only with SCALE=soak. `e2e WORD…` runs the
 //! cases whose names contain one of the words, and `e2e --list` lists them. KEEP=1 keeps the cluster for debugging.
+//! API_ONLY=1 starts only the API server and builds no image, which is enough for the cases that run no pods.
 
 #![allow(
     unreachable_pub,
@@ -31,6 +33,7 @@
 )]
 
 mod lease_fixture;
+mod admission;
 mod audit;
 mod bench;
 mod caller;

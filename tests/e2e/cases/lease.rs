@@ -2,11 +2,17 @@
 
 mod client_go;
 mod commands;
+mod controller;
 mod deployed;
+mod doctor;
 mod faults;
+mod kubeconfig;
 mod model;
+mod status;
+mod trial;
+mod troubled;
 
-use crate::case::Case;
+use crate::case::{Case, Stage};
 
 pub const CASES: &[Case] = &[
     Case::new("lease-faults", faults::random, "three replicas on a Lease never work concurrently under random faults"),
@@ -25,6 +31,31 @@ pub const CASES: &[Case] = &[
         commands::all,
         "status, wait, doctor, resign and drain work on a Lease, and report its errors",
     ),
+    Case::new(
+        "lease-controller",
+        controller::hands_over,
+        "the example controller builds from a git URL, hands over, and excludes a client-go peer",
+    ),
+    Case::new("lease-status", status::all, "status and wait tell a live holder from a dead one whatever its clock"),
+    Case::new("lease-kubeconfig", kubeconfig::all, "outside a pod, --lease reads a kubeconfig as kubectl does"),
+    Case::new(
+        "lease-doctor",
+        doctor::rejected_writes,
+        "doctor and /readyz name the quota, policy or webhook that hinders writes, and doctor stores nothing",
+    ),
+    Case::new("lease-full-etcd", doctor::full_etcd, "doctor and /readyz report a full etcd").in_stage(Stage::Etcd),
+    Case::new(
+        "lease-troubled",
+        troubled::compare,
+        "on a troubled API server, redleader loses no more leaderships and no more time than real client-go",
+    )
+    .in_stage(Stage::Trials),
+    Case::new(
+        "lease-tolerance",
+        troubled::tolerance,
+        "a leader survives the documented API server outage, even if it begins just before an extend",
+    )
+    .in_stage(Stage::Trials),
     Case::new("lease-model", model::compare, "the simulator's API server responds like a real one"),
     Case::new(
         "lease-chart",

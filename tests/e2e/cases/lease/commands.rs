@@ -12,7 +12,7 @@ use test_support::{Account, LogLine, Output, Replica};
 const NODE: &str = "lease lease-commands/my-app";
 
 #[track_caller]
-fn assert_output(output: &Output, code: i32, words: &[&str]) {
+pub fn assert_output(output: &Output, code: i32, words: &[&str]) {
     let text = format!("{}{}", output.stdout, output.stderr);
     assert!(output.code == code && words.iter().all(|word| text.contains(word)), "{words:?}: {output:?}");
     assert!(!text.contains("Redis"), "{text}");
@@ -78,7 +78,7 @@ fn dead_and_foreign_holders(fixture: &LeaseFixture<'_>) {
     assert_eq!(job(fixture), "done", "a dead holder does not block a job");
     let _client_go = fixture.start(Side::ClientGo, "theirs", &[]);
     fixture.working();
-    assert_output(&fixture.command(&["status"]), 0, &["a holder that is not redleader"]);
+    assert_output(&fixture.command(&["status"]), 0, &["theirs (not redleader)"]);
     assert_output(&fixture.command(&["doctor", "--ttl", "1m"]), 1, &["client-go up to v0.26"]);
 }
 
