@@ -13,7 +13,8 @@ const NODE: &str = "lease lease-commands/my-app";
 
 #[track_caller]
 pub fn assert_output(output: &Output, code: i32, words: &[&str]) {
-    let text = format!("{}{}", output.stdout, output.stderr);
+    // The commands wrap their lines.
+    let text = format!("{}{}", output.stdout, output.stderr).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(output.code == code && words.iter().all(|word| text.contains(word)), "{words:?}: {output:?}");
     assert!(!text.contains("Redis"), "{text}");
 }

@@ -67,9 +67,10 @@ pub fn all(cluster: &Cluster) {
     let options = ReplicaOptions::new(Account::LEASE, "laptop", &[""; 0]).env("KUBECONFIG", &with_plugin);
     let leader = options.args(["--lease", Account::LEASE]).start();
     leader.wait_elected(1, LONG);
+    let runs = || std::fs::read_to_string(laptop.0.join("runs")).expect("the plugin has run").len();
+    let before = runs();
     leader.wait_for_extend(LONG);
-    let runs = std::fs::read_to_string(laptop.0.join("runs")).expect("the plugin has run");
-    assert_eq!(runs.lines().count(), 1, "the plugin's token is used until it expires");
+    assert_eq!(runs(), before, "the plugin's token is used until it expires");
     for user in
         [json!({"token": token}), json!({"tokenFile": fixture.account_file("token")}), certificate(&fixture, &laptop)]
     {

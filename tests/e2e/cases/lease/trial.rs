@@ -1,6 +1,7 @@
 //! One trial on a troubled API server: two replicas of one implementation, and the outcome that their work shows.
 
 use std::fmt;
+use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
@@ -18,6 +19,12 @@ pub const TTL: Duration = Duration::from_secs(15);
 
 /// The longest wait for a successor. A trial goes on without one, so that it still has an outcome to report.
 const MAX_WAIT: Duration = Duration::from_secs(60);
+
+/// Lets one trial at a time create its namespace or start its replicas. All at once would stall the host for seconds.
+fn take_turn() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().expect("the other trials have started")
+}
 
 /// The replicas of one implementation on their own Lease.
 pub struct Trial<'a> {
@@ -49,6 +56,7 @@ impl fmt::Display for Outcome {
 impl<'a> Trial<'a> {
     /// Creates a namespace with a released Lease.
     pub fn new(cluster: &'a Cluster, name: &str, side: Side, ttl: Duration) -> Self {
+        let _turn = take_turn();
         let mut fixture = LeaseFixture::new(cluster, &format!("lease-{name}-{side:?}").to_lowercase());
         fixture.ttl = ttl;
         fixture.create_released();
@@ -57,6 +65,7 @@ impl<'a> Trial<'a> {
 
     /// Starts a leader and a standby, and begins the measurement.
     pub fn elect(&mut self) {
+        let _turn = take_turn();
         self.start();
         self.fixture.working();
         self.join();
@@ -65,6 +74,7 @@ impl<'a> Trial<'a> {
 
     /// Begins the measurement, and starts both replicas at once.
     pub fn start_both(&mut self) {
+        let _turn = take_turn();
         self.began_us = boot_micros();
         self.start();
         self.start();

@@ -21,8 +21,6 @@ use test_support::{Account, Certificates, scale};
 const SECOND: Duration = Duration::from_secs(1);
 /// The time that a busy host may add to one election.
 const SLACK: Duration = Duration::from_secs(4);
-/// The time in which the replicas of all trials start.
-const START: Duration = Duration::from_secs(15);
 /// An outage in which requests are never answered.
 const HANGING: ApiFault = ApiFault::Stalled(Duration::from_mins(2));
 /// Gatekeeper's default webhook timeout.
@@ -75,11 +73,8 @@ fn repeats() -> u32 {
 /// Runs all trials, or those whose names contain the value of TRIAL.
 pub fn compare(cluster: &Cluster) {
     let rows = ROWS.into_iter().filter(|row| row.0.contains(&setting("TRIAL").unwrap_or_default()));
-    // Creating the namespaces takes CPU time, so it ends before the first trial begins.
-    let pairs = concurrently(rows, |row| {
-        (row, [Side::Redleader, Side::ClientGo].map(|side| Trial::new(cluster, row.0, side, TTL)))
-    });
-    let passed = concurrently(pairs, |((name, steps, expected), mut trials)| {
+    let passed = concurrently(rows, |(name, steps, expected)| {
+        let mut trials = [Side::Redleader, Side::ClientGo].map(|side| Trial::new(cluster, name, side, TTL));
         // A failed trial prints the logs of its own replicas, and lets the others finish.
         let run = AssertUnwindSafe(move || {
             let outcomes = concurrently(&mut trials, |trial| {
@@ -130,7 +125,6 @@ pub fn tolerance(cluster: &Cluster) {
     let outcomes = concurrently(rows, |((ttl, documented_ms), (name, fault))| {
         let mut trial = Trial::new(cluster, &format!("tolerance-{name}-{ttl}"), Side::Redleader, SECOND * ttl);
         let length = Duration::from_millis(documented_ms - scale().pick(1000, 0));
-        let_others_start();
         outages(&mut trial, fault, length);
         let outcome = trial.outcome();
         figure(&format!("a TTL of {ttl} s, {} outages of {length:?}, {name}", repeats()), &outcome.to_string());
@@ -151,7 +145,6 @@ fn lasting(trial: &mut Trial<'_>, fault: ApiFault) {
 }
 
 fn throttled_release(trial: &mut Trial<'_>) {
-    let_others_start();
     trial.elect();
     for _ in 0..repeats() {
         trial.replace_leader(|leader| {
@@ -224,9 +217,8 @@ fn dead_webhook(trial: &mut Trial<'_>) {
 fn dead_webhook_at_start(trial: &mut Trial<'_>) {
     trial.fixture.is_direct = true;
     let _webhook = DeadWebhook::register(&trial.fixture, &trial.fixture.leases(), WEBHOOK_TIMEOUT);
-    let_others_start();
     trial.start_both();
-    let_time_pass("the fault lasts", window() - START);
+    let_time_pass("the fault lasts", window());
 }
 
 /// Loses the leader's host while another controller changes an annotation every 10 s.
@@ -292,11 +284,6 @@ fn silent_watch(trial: &mut Trial<'_>) {
         let_time_pass("the read is answered", SECOND / 4);
         trial.replace_leader(|leader| leader.replica.term());
     }
-}
-
-/// Delays a trial that measures fractions of a second until the CPUs are free.
-fn let_others_start() {
-    let_time_pass("the other trials have started", START);
 }
 
 fn after_extend(leader: &Contender) {
