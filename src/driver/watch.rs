@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use tokio::sync::Notify;
 
@@ -17,6 +18,10 @@ use redleader_core::event::Event;
 use redleader_core::leadership::{Belief, Leadership, StandBack};
 use redleader_core::reply::Answer;
 
+/// The reason for a wait that exceeds the quarantine (protocol rule 21).
+pub(super) const LONG_TTL_LOST: &str =
+    "a lock with a longer TTL was deleted or lost, and its holder may still be working";
+
 /// The state behind a watch: the core of an election, or a fixed value in tests.
 #[doc(hidden)]
 pub trait View: Debug + Send {
@@ -27,6 +32,10 @@ pub trait View: Debug + Send {
     /// Returns the cooldown or delay during which this replica leaves a free lock to others, if any.
     fn stand_back(&self, _now: Moment) -> Option<StandBack> {
         None
+    }
+    /// Returns true if a wait of `left` is longer than this replica's own quarantine.
+    fn exceeds_quarantine(&self, _left: Duration) -> bool {
+        false
     }
     /// Delays any release of the lock until `until`.
     fn promise(&mut self, _until: Moment) {}
@@ -43,6 +52,10 @@ impl View for Core {
 
     fn stand_back(&self, now: Moment) -> Option<StandBack> {
         self.cooldown_at(now)
+    }
+
+    fn exceeds_quarantine(&self, left: Duration) -> bool {
+        self.timing().exceeds_quarantine(left)
     }
 
     fn promise(&mut self, until: Moment) {
@@ -150,7 +163,7 @@ impl Watch {
     /// Returns the leadership and the time, and promises its validity for at most `limit` (protocol rule 27). Both
     /// happen under one mutex, so that no release can come between them.
     #[cfg(feature = "program")]
-    pub(crate) fn promise(&self, limit: std::time::Duration) -> (Arc<Leadership>, Moment) {
+    pub(crate) fn promise(&self, limit: Duration) -> (Arc<Leadership>, Moment) {
         let mut latest = self.shared.latest();
         let (leadership, now) = (latest.leadership(), clock::now());
         latest.view.promise(now + leadership.valid_for(now).min(limit));
@@ -176,6 +189,14 @@ impl Watch {
             reason = format!("{reason}; last error: {message}");
         }
         let could_campaign = leadership.belief(now).is_none() && !leadership.draining;
+        if could_campaign
+            && is_vacant
+            && let Some(left) = leadership.quarantine_left(now)
+            && self.shared.latest().view.exceeds_quarantine(left)
+        {
+            let state = leadership.state(now).as_str();
+            reason = format!("{state}: in quarantine for {:.1} s more: {LONG_TTL_LOST}", left.as_secs_f64());
+        }
         match could_campaign.then(|| self.stand_back()).flatten() {
             Some(stand_back) => format!("{reason}; {stand_back}"),
             None => reason,
@@ -217,11 +238,11 @@ impl Watch {
     /// The time for which a dead process's published state is kept at startup, because this process may recover its
     /// lock.
     #[cfg(feature = "program")]
-    pub(crate) const PUBLISH_WITHIN: std::time::Duration = std::time::Duration::from_secs(1);
+    pub(crate) const PUBLISH_WITHIN: Duration = Duration::from_secs(1);
 
     /// Waits at most `limit` for the result of the first lock check. Returns false on a timeout.
     #[cfg(feature = "program")]
-    pub(crate) async fn started(&mut self, limit: std::time::Duration) -> bool {
+    pub(crate) async fn started(&mut self, limit: Duration) -> bool {
         let is_starting = |watch: &Self| watch.leadership().phase == redleader_core::leadership::State::Starting;
         let _ = tokio::time::timeout(limit, async { while is_starting(self) && self.changed().await {} }).await;
         !is_starting(self)

@@ -21,6 +21,8 @@ mod network;
 mod nodes;
 mod outages;
 mod policies;
+mod proxy;
+mod proxy_rendering;
 mod published;
 mod published_access;
 mod published_flips;
@@ -43,6 +45,7 @@ use crate::case::Case;
 pub fn all() -> Vec<Case> {
     [
         upgrades::CASES,
+        proxy::CASES,
         rbac::CASES,
         outages::CASES,
         events::CASES,
@@ -69,6 +72,7 @@ pub fn all() -> Vec<Case> {
         network::CASES,
         nodes::CASES,
         policies::CASES,
+        proxy_rendering::CASES,
         published::CASES,
         published_access::CASES,
         published_flips::CASES,

@@ -1,0 +1,58 @@
+//! Builds and starts the programs in `tests/apps`.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use test_support::{repository, run};
+
+/// Go may have to compile its standard library first.
+const BUILD_TIMEOUT: Duration = Duration::from_mins(10);
+/// With these flags Go shares the compiled standard library with the other Go programs of the tests.
+const GO_FLAGS: [&str; 3] = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false"];
+
+/// Returns the command that runs a file in `tests/apps`.
+pub fn program(file: &str) -> Command {
+    let interpreter = match file.split_once('.').unwrap() {
+        (name, "go") => return Command::new(compile(name)),
+        (_, "mjs") => "node",
+        (_, "py") => python(),
+        _ => "bash",
+    };
+    let mut command = Command::new(interpreter);
+    command.arg(source(file));
+    command
+}
+
+fn source(file: &str) -> PathBuf {
+    repository().join("tests/apps").join(file)
+}
+
+/// Returns a Python that has `requests`. apt installs it only for the system's Python, which may not be first in PATH.
+fn python() -> &'static str {
+    let has_requests = |python: &&str| {
+        let mut command = Command::new(python);
+        command.args(["-c", "import requests"]);
+        run(python, command, BUILD_TIMEOUT).code == 0
+    };
+    ["python3", "/usr/bin/python3"].into_iter().find(has_requests).expect("scripts/setup has installed requests")
+}
+
+/// Compiles a Go program once for all test processes, and again when its source changes.
+fn compile(name: &str) -> PathBuf {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("apps");
+    std::fs::create_dir_all(&directory).unwrap();
+    let lock = File::create(directory.join("lock")).unwrap();
+    lock.lock().unwrap();
+    let file = format!("{name}.go");
+    let (binary, compiled, text) = (directory.join(name), directory.join(&file), std::fs::read(source(&file)).unwrap());
+    if !binary.exists() || std::fs::read(&compiled).ok().as_ref() != Some(&text) {
+        let mut command = Command::new("go");
+        command.arg("build").args(GO_FLAGS).arg("-o").arg(&binary).arg(source(&file)).env("CGO_ENABLED", "0");
+        let output = run("go build", command, BUILD_TIMEOUT);
+        assert_eq!(output.code, 0, "{file}: {}", output.stderr);
+        std::fs::write(compiled, text).unwrap();
+    }
+    binary
+}
