@@ -68,7 +68,7 @@ pub fn hands_over(cluster: &Cluster) {
 }
 
 /// Builds a copy of the example outside the checkout, with a git dependency on a commit of the working tree. It shares
-/// this build's target directory and locked versions, so Cargo reuses each dependency that has the same features.
+/// this build's target directory, profile and locked versions, so Cargo reuses each dependency with equal features.
 fn build(cluster: &Cluster) -> PathBuf {
     // Cargo may have to download crates, and the cluster's network has no route to a registry.
     let parent = std::os::unix::process::parent_id();
@@ -99,6 +99,7 @@ fn build(cluster: &Cluster) -> PathBuf {
     let plain = test_support::cargo();
     cargo.arg(plain.get_program()).args(plain.get_args()).env_remove("RUSTC_BOOTSTRAP");
     cargo.args(["build", r#"--config=profile.dev.debug="line-tables-only""#, "--target-dir"]).arg(target);
+    cargo.arg("--config").arg(package().join(".cargo/config.toml"));
     let output = cargo.current_dir(copy).output().expect("cargo is installed");
     let compiled = String::from_utf8_lossy(&output.stderr).matches("Compiling").count();
     must_succeed("cargo build", output);

@@ -52,8 +52,8 @@ const ROWS: [Row; 16] = [
     ("dead-webhook", dead_webhook, Expected::Stays),
     ("dead-webhook-start", dead_webhook_at_start, Expected::Elects(WEBHOOK_TIMEOUT.as_secs())),
     ("annotated", annotated, Expected::Elects(TTL.as_secs())),
-    // Without a watch, a standby sees the last extend at its next lock check.
-    ("lagging-watch", lagging_watch, Expected::Elects(TTL.as_secs() * 3 / 2)),
+    // While its watch lags, a standby polls every 2 s.
+    ("lagging-watch", lagging_watch, Expected::Elects(TTL.as_secs() + 2)),
     ("mutated", mutated, Expected::Stays),
     ("mutated-start", mutated_at_start, Expected::BacksOff),
     ("lost-reply", lost_reply, Expected::Stays),
