@@ -71,9 +71,10 @@ fn add_policy(fixture: &LeaseFixture<'_>, kind: &str, mut policy: Value, mut bin
 
 /// Selects the writes to a resource in the fixture's namespace. Webhooks and policies differ in the key of the `rules`.
 fn scope(fixture: &LeaseFixture<'_>, resource: &str, rules: &str) -> Value {
+    let writes = ["CREATE", "UPDATE"];
     json!({
         "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": fixture.namespace}},
-        rules: [{"apiGroups": ["*"], "apiVersions": ["*"], "resources": [resource], "operations": ["CREATE", "UPDATE"]}],
+        rules: [{"apiGroups": ["*"], "apiVersions": ["*"], "resources": [resource], "operations": writes}],
     })
 }
 

@@ -49,7 +49,7 @@ pub enum ApiFault {
     Refused,
     /// This percentage of requests gets 429.
     Throttled(u64),
-    /// One of two API servers answers with this HTTP status. It has all open connections, and gets half of the new ones.
+    /// One of two API servers answers with this HTTP status. It has all open connections, and half of the new ones.
     OneOfTwo(u16),
     /// Watch events are delayed by this duration.
     LaggingWatch(Duration),

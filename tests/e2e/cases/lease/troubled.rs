@@ -117,20 +117,21 @@ fn backs_off(trial: &Trial<'_>) {
     assert!(transitions <= 2 * (window().as_secs() / TTL.as_secs() + 2), "{transitions} transitions");
 }
 
-/// Checks the outage tolerance in docs/guides/lease-backend.md. The documented lengths leave a leader about 0.1 s for
-/// its extend, which only an idle host can promise, so SCALE=ci shortens them by one second.
+/// Checks the outage tolerance in docs/guides/lease-backend.md. At a TTL of 15 s, the documented length leaves about
+/// 0.1 s for the extend, which only an idle host can promise. So the outages are shorter by a margin of one second, or
+/// by each of the comma-separated MARGINS_MS.
 pub fn tolerance(cluster: &Cluster) {
-    let faults = [("refusing", ApiFault::Refused), ("hanging", HANGING)];
-    let rows = [(15, 8500), (60, 34_000)].into_iter().flat_map(|timers| faults.map(|fault| (timers, fault)));
-    let outcomes = concurrently(rows, |((ttl, documented_ms), (name, fault))| {
-        let mut trial = Trial::new(cluster, &format!("tolerance-{name}-{ttl}"), Side::Redleader, SECOND * ttl);
-        let length = Duration::from_millis(documented_ms - scale().pick(1000, 0));
-        outages(&mut trial, fault, length);
+    let margins = setting("MARGINS_MS").unwrap_or_else(|| "1000".to_owned());
+    let margins = margins.split(',').map(|margin| margin.parse::<u64>().expect("milliseconds"));
+    let lengths = margins.flat_map(|margin| [(15, 8500 - margin), (60, 34_000 - margin)]);
+    let rows = lengths.flat_map(|length| [(length, "refusing", ApiFault::Refused), (length, "hanging", HANGING)]);
+    concurrently(rows, |((ttl, length_ms), name, fault)| {
+        let mut trial = Trial::new(cluster, &format!("tolerance-{name}-{length_ms}"), Side::Redleader, SECOND * ttl);
+        outages(&mut trial, fault, Duration::from_millis(length_ms));
         let outcome = trial.outcome();
-        figure(&format!("a TTL of {ttl} s, {} outages of {length:?}, {name}", repeats()), &outcome.to_string());
-        outcome
+        figure(&format!("a TTL of {ttl} s, {} × {length_ms} ms {name}", repeats()), &outcome.to_string());
+        assert_eq!(outcome.lost, 0, "{name} for {length_ms} ms");
     });
-    assert!(outcomes.iter().all(|outcome| outcome.lost == 0), "{outcomes:?}");
 }
 
 fn outages(trial: &mut Trial<'_>, fault: ApiFault, length: Duration) {
