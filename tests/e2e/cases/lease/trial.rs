@@ -113,15 +113,15 @@ impl<'a> Trial<'a> {
     /// Injects an outage of all replicas that begins when the leader sends an extend, and waits for the next leader if
     /// the leadership has ended.
     pub fn outage(&self, fault: ApiFault, length: Duration) {
+        // The first extend of a leadership comes early, so an outage that began with it would not be the worst case.
+        self.roles().0.proxy.on_next(Method::PUT, Once::Pass);
+        let_time_pass("the extend is answered", Duration::from_secs(1));
         let began = self.roles().0.proxy.on_next(Method::PUT, Once::Begin(fault));
         self.set(fault);
         let_time_pass("the outage", (began + length).since(clock::now()));
         self.set(ApiFault::None);
         let_time_pass("a leadership without an extend ends", (began + self.fixture.ttl * 3 / 4).since(clock::now()));
         self.fixture.working();
-        // Otherwise the next outage could begin with a retry instead of a regular extend.
-        self.roles().0.proxy.on_next(Method::PUT, Once::Pass);
-        let_time_pass("the extend is answered", Duration::from_secs(1));
     }
 
     /// Ends the leadership with `end`, waits for a successor, and replaces the former leader with a new standby.
