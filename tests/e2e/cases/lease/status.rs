@@ -49,7 +49,8 @@ fn holder_with_another_clock(fixture: &LeaseFixture<'_>, year: u32) {
 
 /// Returns the remaining seconds of a quarantine that this text announces.
 fn countdown(text: &str) -> Option<f64> {
-    text.split("quarantine for ").nth(1)?.split(' ').next()?.parse().ok()
+    let words: Vec<_> = text.split_whitespace().collect();
+    words.windows(3).find(|three| three[..2] == ["quarantine", "for"])?[2].parse().ok()
 }
 
 fn new_lease(fixture: &LeaseFixture<'_>) {
