@@ -50,6 +50,10 @@ pub enum Stage {
     Together,
     /// Changes admission for all namespaces.
     Admission,
+    /// Compares times on a Lease, which the CPU load of other cases would distort.
+    Trials,
+    /// Makes etcd reject all writes.
+    Etcd,
     /// Stops the API server.
     Api,
     /// Needs the output of `make release`, which uses all CPUs for many minutes.
@@ -58,6 +62,20 @@ pub enum Stage {
     Reboot,
     /// Permanently removes a Kubernetes node, or leaves packet filter rules for all pods behind. This stage runs last.
     Node,
+}
+
+impl Stage {
+    /// All stages, in the order in which they run.
+    const ALL: [Self; 8] = [
+        Self::Together,
+        Self::Admission,
+        Self::Trials,
+        Self::Etcd,
+        Self::Api,
+        Self::Released,
+        Self::Reboot,
+        Self::Node,
+    ];
 }
 
 /// Skips the current case. `how` explains how to run it.
@@ -94,7 +112,7 @@ pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
     }
     let cluster = Cluster::up();
     let mut outcomes = Vec::new();
-    for stage in [Stage::Together, Stage::Admission, Stage::Api, Stage::Released, Stage::Reboot, Stage::Node] {
+    for stage in Stage::ALL {
         let queue = Mutex::new(selected.iter().filter(|case| case.stage == stage).rev().collect::<Vec<_>>());
         let results = Mutex::new(Vec::new());
         thread::scope(|scope| {
