@@ -151,12 +151,11 @@ impl Api {
         };
         let result = self.limited(&name, exchange).await;
         match result.as_ref().map_err(|failure| failure.code) {
+            // A new client would run the kubeconfig's credential plugin again, which blocks this thread.
+            Err(_) if self.config.auth_info.exec.is_some() => {}
             Err(Code::Timeout) => self.reconnect(connection),
-            // A new connection may reach another API server, and uses the current CA. Watches have their own. A new
-            // client would run a kubeconfig's credential plugin again, which blocks this thread.
-            Err(Code::TooMany | Code::Server | Code::Connect | Code::Tls) if self.config.auth_info.exec.is_none() => {
-                self.replace_pool()
-            }
+            // A new connection may reach another API server, and uses the current CA. Watches have their own.
+            Err(Code::TooMany | Code::Server | Code::Connect | Code::Tls) => self.replace_pool(),
             Ok(_) | Err(_) => {}
         }
         result
