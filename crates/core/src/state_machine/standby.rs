@@ -249,7 +249,10 @@ impl Core {
             });
             check_at = check_at.max(eligible_at.min(routine_at));
         }
-        self.repeat_release(now, tally);
+        // A lost attempt has just sent its own release, and only one may be in flight (rule 16).
+        if !lost {
+            self.repeat_release(now, tally);
+        }
         self.survey_if_due();
         for (at, node) in self.nodes.iter_mut().enumerate() {
             node.vote = tally.ballot(at).vote();
