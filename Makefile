@@ -10,7 +10,7 @@ help:
 	@echo "make test      Run the tests that need no cluster; as root, install their prerequisites first"
 	@echo "make e2e       Test the image and charts on a local Kubernetes cluster (as root); CASES=chart- selects cases"
 	@echo "make soak      Run make test for hours, with the Java and C# samples and a bootstrapped Debian"
-	@echo "make charts    Repack the charts after a change to the library chart, alert rules or dashboards"
+	@echo "make charts    Generate the alert rules and dashboards from scripts/monitoring, and repack the charts"
 	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/"
 	@echo "make arm64     Test the arm64 binary from dist/ under QEMU"
 	@echo "make bench     Run the benchmarks and update benches/RESULTS.md; PART=crowd runs one"
@@ -31,6 +31,7 @@ check:
 	@scripts/test check
 
 charts:
+	@scripts/monitoring/generate.py
 	@scripts/pack-charts
 
 test:

@@ -1,0 +1,116 @@
+"""The Fleet dashboard, which shows all locks."""
+
+from grafana import (Json, Panel, Visual, bars, dashboard, label_variable, mappings, override, stat, thresholds,
+                     timeline, visualize)
+from promql import LOCK, Scope, counted_elections, elections, growth, mean_rate, per_lock, total
+from states import (BACKEND_STATES, HEALTHY, LEADER, LEADER_NOT_SCRAPED, LOCK_STATES, NO_LEADER, NO_REPLICAS,
+                    OTHER_ELECTOR, TWO_LEADERS, UNKNOWN, WARNING, LockState, backend_state, in_state, lock_state,
+                    raw_signals, worst_lock_state)
+
+ALL = Scope(('cluster=~"$cluster"', 'job=~"$job"', 'namespace=~"$namespace"'), ('lock=~"$lock"',))
+SIGNALS = raw_signals(ALL)
+LOCK_LEGEND = "{{cluster}} {{namespace}} {{lock}}"
+
+
+def count(panel: Panel, locks: str, colour: str, zero: str = HEALTHY) -> Visual:
+    query = f"count({per_lock(locks)}) or vector(0)"
+    return stat(panel, {"locks": query}, colours=thresholds(UNKNOWN, (0, zero), (1, colour)))
+
+
+def count_in(panel_id: int, title: str, description: str, *states: LockState) -> Visual:
+    locks = "\nor ".join(in_state(state, SIGNALS) for state in states)
+    return count(Panel(panel_id, title, 4, 4, description), locks, states[0].colour)
+
+
+def counts() -> list[Visual]:
+    healthy = max(state.code for state in BACKEND_STATES if state.colour == HEALTHY)
+    return [
+        count(Panel(2, "Locks", 4, 4, "Locks that a replica reported within the last day."), SIGNALS.known, "text",
+              zero=UNKNOWN),
+        count_in(4, TWO_LEADERS.text, "Locks with two simultaneous leaders. A handover does not count.", TWO_LEADERS),
+        count_in(3, NO_LEADER.text, "Locks whose replicas neither lead nor observe a holder.", NO_LEADER),
+        count_in(11, "Unknown", "Locks whose leader is not scraped, or whose replicas are all gone.",
+                 LEADER_NOT_SCRAPED, NO_REPLICAS),
+        count_in(12, OTHER_ELECTOR.text, "Locks whose holder is not redleader, as during a migration.", OTHER_ELECTOR),
+        count(Panel(5, "Unhealthy backend", 4, 4, "Locks with a Redis node or Lease that is unavailable or in "
+                    "quarantine."), f"({backend_state(ALL)}) > {healthy}", WARNING),
+    ]
+
+
+def holder() -> str:
+    """Returns one name per lock, because a second would duplicate the lock's row."""
+    names = [state.names(ALL) for state in (LEADER, OTHER_ELECTOR) if state.names]
+    listed = f"\nor on ({LOCK}) ".join([*names, LEADER_NOT_SCRAPED.condition(SIGNALS)])
+    return f"topk by ({LOCK}) (1, group by ({LOCK}, holder) ({listed}))"
+
+
+def table() -> Visual:
+    token = per_lock(ALL.lock("fencing_token"), "max")
+    queries = {
+        "State": lock_state(SIGNALS),
+        "holder": holder(),
+        "Backend": backend_state(ALL),
+        "Leader since": per_lock(ALL.lock("leader_since_timestamp_seconds"), "max") + " * 1000",
+        "Extend latency": mean_rate(ALL, LOCK, "extend_duration_seconds", "5m"),
+        "Elections (1 h)": elections(f"changes({token}[1h:15s])", counted_elections(ALL, "1h")),
+        "Replicas": f"{total(LOCK, f'0 * {SIGNALS.replicas} + 1')} or 0 * {per_lock(SIGNALS.known)}",
+    }
+    # A null or missing label must give an empty value in this link, so the table has no default `noValue`.
+    selection = "".join(f"&var-{name.lower()}=${{__data.fields.{name}:percentencode}}"
+                        for name in ("Cluster", "Namespace", "Lock"))
+    url = "/d/redleader-overview?${__url_time_range}&var-datasource=${datasource}" + selection
+    filled = {"type": "color-background", "mode": "basic"}
+    text, number = {"unit": "string"}, {"custom.filterable": False}
+    # Each column has its field in the merged results, its heading and its settings. Names have no fixed width, because
+    # replicas differ only in the last characters of theirs.
+    columns: list[tuple[str, str, Json]] = [
+        ("Value #A", "State", {"mappings": mappings(LOCK_STATES), "custom.cellOptions": filled, "custom.width": 215}),
+        ("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.minWidth": 150}),
+        ("namespace", "Namespace", {**text, "custom.minWidth": 120}),
+        ("holder", "Holder", {**text, "custom.minWidth": 300, "custom.wrapText": True, "custom.inspect": True}),
+        ("Value #C", "Backend", {"mappings": mappings(BACKEND_STATES), "noValue": "Unknown",
+                                 "custom.cellOptions": {"type": "color-text"}, "custom.width": 175}),
+        ("Value #D", "Leader since", {**number, "unit": "dateTimeFromNow", "custom.width": 135}),
+        ("Value #E", "Extend latency", {**number, "unit": "s", "decimals": 1, "custom.width": 120}),
+        ("Value #F", "Elections (1 h)", {**number, "custom.width": 115}),
+        ("Value #G", "Replicas", {**number, "custom.width": 80}),
+        ("cluster", "Cluster", text),
+    ]
+    organize = {
+        "excludeByName": {"Time": True, "Value #B": True},
+        "indexByName": {name: index for index, (name, _, _) in enumerate(columns)},
+        "renameByName": {name: heading for name, heading, _ in columns},
+    }
+    return visualize(
+        Panel(6, "Locks, worst first", 24, 10, "A lock stays listed for a day after its last replica is gone. Of two "
+              "leaders, the later one is named. Extend latency is the average of five minutes."),
+        "table", queries, {**thresholds(UNKNOWN), "unit": "none", "custom": {"filterable": True, "minWidth": 90}},
+        {"cellHeight": "sm", "sortBy": [{"displayName": name, "desc": True} for name in ("State", "Backend")]},
+        overrides=[override(heading, settings) for _, heading, settings in columns],
+        transformations=[{"id": "merge", "options": {}}, {"id": "organize", "options": organize}],
+    )
+
+
+def history() -> list[Visual]:
+    token = per_lock(f"{ALL.lock('fencing_token')} and {ALL.lock('leader_since_timestamp_seconds')}", "max")
+    elected = growth(ALL.lock("transitions_total", 'event="elected"'))
+    down = ALL.of_lock(f"min_over_time({ALL.replica('node_up')}[$__interval])", "$__interval")
+    return [
+        timeline(Panel(8, "Locks without exactly one leader", 24, 8, "The worst state of each lock in each step. A row "
+                       "is blank while its lock has one leader."),
+                 {LOCK_LEGEND: f"({worst_lock_state(ALL)}) != {LEADER.code}"}, LOCK_STATES, empty="None reported"),
+        bars(Panel(9, "Elections", 12, 8, "The ten locks with the most elections in each step."),
+             {LOCK_LEGEND: f"topk(10, {elections(f'changes({token}[$__interval:15s])', elected)} > 0)"}, HEALTHY),
+        bars(Panel(10, "Backend outages", 12, 8, "The number of replicas that cannot reach a Redis node or a Lease."),
+             {"{{cluster}} {{namespace}} {{node}}": total("cluster, namespace, node", f"1 - ({down})") + " > 0"},
+             WARNING),
+    ]
+
+
+def build() -> Json:
+    labels = {"cluster": "The cluster of the replicas", "job": "The scrape job",
+              "namespace": "The namespace of the replicas", "lock": "The name of the lock"}
+    variables = [label_variable(label, description, ALL.targets[:index], multi=True)
+                 for index, (label, description) in enumerate(labels.items())]
+    return dashboard("Fleet", "The state, holder and backend health of all locks.", link_to="Overview",
+                     variables=variables, panels=[*counts(), table(), *history()])
