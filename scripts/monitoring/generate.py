@@ -9,6 +9,7 @@ from pathlib import Path
 
 import fleet
 import overview
+import rules
 
 FILES = Path(__file__).resolve().parents[2] / "charts/redleader-monitoring/files"
 
@@ -35,6 +36,7 @@ def main() -> None:
     outputs = {
         "dashboards/overview.json": to_json(overview.build()) + "\n",
         "dashboards/fleet.json": to_json(fleet.build()) + "\n",
+        "rules.yaml": rules.build(),
     }
     for name, text in outputs.items():
         path = FILES / name

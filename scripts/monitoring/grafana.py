@@ -6,7 +6,7 @@ from string import ascii_uppercase
 
 from states import HEALTHY, UNKNOWN, State
 
-Json = dict[str, object]
+Json = Mapping[str, object]
 # A legend and its query.
 Queries = Mapping[str, str]
 
@@ -77,7 +77,7 @@ def visualize(panel: Panel, kind: str, queries: Queries, defaults: Json, options
     mode: dict[str, object] = {"instant": instant, "range": not instant}
     if kind in ("table", "heatmap"):
         mode["format"] = kind
-    targets = [
+    targets: list[Json] = [
         {"refId": ref, "editorMode": "code", "expr": query, "legendFormat": legend, **mode}
         for ref, (legend, query) in zip(ascii_uppercase, queries.items())
     ]
@@ -89,7 +89,7 @@ def visualize(panel: Panel, kind: str, queries: Queries, defaults: Json, options
 def stat(panel: Panel, queries: Queries, *, unit: str = "none", empty: str = "Not reported", text: str = "value",
          fill: str = "value", overrides: Sequence[Json] = (), colours: Json | None = None,
          **defaults: object) -> Visual:
-    config: Json = {**(colours or thresholds(UNKNOWN, (0, "text"))), "unit": unit, "noValue": empty, **defaults}
+    config = dict(colours or thresholds(UNKNOWN, (0, "text")), unit=unit, noValue=empty, **defaults)
     options = {"colorMode": fill, "graphMode": "none", "textMode": text, "reduceOptions": LAST_VALUE}
     return visualize(panel, "stat", queries, config, options, overrides=overrides)
 

@@ -42,6 +42,12 @@ fn the_default_thresholds_match_the_rules() {
 }
 
 #[test]
+fn the_generated_rules_and_dashboards_are_up_to_date() {
+    let output = std::process::Command::new("scripts/monitoring/generate.py").arg("--check").output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[test]
 fn the_packed_subcharts_are_up_to_date() {
     Chart { directory: "charts/redleader-monitoring/files", ..CHART }.check_version();
     let output = std::process::Command::new("scripts/pack-charts").arg("--check").output().unwrap();

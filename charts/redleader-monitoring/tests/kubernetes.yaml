@@ -76,3 +76,17 @@ tests:
     promql_expr_test:
       - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[12m]))
         eval_time: 12m
+
+  # The last request fails at 00:05:00.
+  - name: "RedleaderPublishFailing is silent: a minute after the last failure"
+    interval: 15s
+    input_series:
+      - *leads
+      - *since
+      - {series: 'redleader_publish_errors_total{namespace="prod", pod="a", target="label", code="5xx"}', values: "0+4x20 80x40"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="RedleaderPublishFailing"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 6m

@@ -3,20 +3,23 @@
 //! One Prometheus scrapes them and evaluates every rule. Another has a [`week`] of data that is backfilled from their
 //! metrics, and runs every query of the dashboards. The panels have to match the tables in prometheus_story/panels.md.
 //!
-//! With `REDLEADER_PICTURES=DIR` the results are written to DIR, for the pictures of docs/reference/dashboards.md.
+//! The dashboards and rules of 4e8cfcd run on the same replicas, and one replica is of 4e8cfcd.
 
 mod grafana;
+mod states;
 mod week;
 
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use redleader::{clock, wall_clock};
 use serde_json::Value as Json;
 
-use crate::monitoring::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS};
-use grafana::{DAY, HOUR, Range, View, WEEK, list, points, reading};
-use test_support::{Mode, Prometheus, Proxy, Replica, ReplicaOptions, Servers, eventually, setting, sum};
+use crate::monitoring::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS, expanded, list};
+use grafana::{DAY, HOUR, Range, View, WEEK, last_value, panel, points, reading};
+use test_support::{Mode, Prometheus, Proxy, Replica, ReplicaOptions, Servers, binary, eventually, run, setting, sum};
 use week::{END, OLD_OUTAGE, Snapshot};
 
 const SOON: Duration = Duration::from_secs(90);
@@ -25,16 +28,41 @@ const NO_LEADER: &str = "backup.daily";
 const ONE_LEADER: &str = "backup-daily";
 const TWO_LEADERS: &str = "build(c++)";
 const NO_REPLICAS: &str = r#"bob's "jobs\new" `id`"#;
+const RELEASED_BINARY: &str = "REDLEADER_4E8CFCD_BIN";
+
+/// The rules and dashboards of 4e8cfcd.
+struct Released {
+    rules: String,
+    dashboards: [String; 2],
+}
+
+impl Released {
+    /// Returns `None` if the Git history lacks that commit.
+    fn read() -> Option<Self> {
+        let mut command = Command::new("scripts/last-release");
+        command.arg("4e8cfcd");
+        let output = run("scripts/last-release", command, SOON);
+        assert!([0, 77].contains(&output.code), "{output:?}");
+        let files = Path::new(output.stdout.trim()).join("charts/redleader-monitoring/files");
+        let read = |name| std::fs::read_to_string(files.join(name)).unwrap();
+        (output.code == 0).then(|| Self {
+            rules: read("rules.yaml"),
+            dashboards: ["dashboards/overview.json", "dashboards/fleet.json"].map(read),
+        })
+    }
+}
 
 struct Fixture {
     _servers: Servers,
     /// Two of the three nodes of [`ONE_LEADER`], and two of [`NO_LEADER`].
     proxies: [Proxy; 4],
     replicas: Vec<Replica>,
+    /// The text of all dashboards under test.
+    dashboards: String,
 }
 
 impl Fixture {
-    fn start() -> Self {
+    fn start(released: Option<&Released>) -> Self {
         let servers = Servers::start(3);
         let proxies = [1, 2, 1, 2].map(|node| Proxy::start(&servers[node].address()));
         let all = servers.urls();
@@ -45,23 +73,27 @@ impl Fixture {
         let replicas = vec![
             options(ONE_LEADER, "app-0", &behind(0)).start(),
             options(ONE_LEADER, "app-1", &behind(0)).args(["--priority", "low"]).start(),
-            options(NO_REPLICAS, "jobs-0", &all).start(),
+            options(NO_REPLICAS, "jobs-0", &all)
+                .binary(setting(RELEASED_BINARY).map_or_else(binary, PathBuf::from))
+                .start(),
             options(NO_LEADER, "backup-0", &behind(2)).start(),
             // Without a common node, both lead.
             options(TWO_LEADERS, "ci-0", &all[..1]).start(),
             options(TWO_LEADERS, "ci-1", &all[1..2]).start(),
         ];
-        Self { _servers: servers, proxies, replicas }
+        let dashboards =
+            [OVERVIEW, FLEET, &released.map(|released| released.dashboards.concat()).unwrap_or_default()].concat();
+        Self { _servers: servers, proxies, replicas, dashboards }
     }
 
-    /// Starts a Prometheus that scrapes each replica in two jobs. It has the real rules, with shorter delays.
-    fn start_prometheus(&self) -> Prometheus {
+    /// Starts a Prometheus that scrapes each replica in two jobs. It evaluates `rules` with shorter delays.
+    fn start_prometheus(&self, rules: &str) -> Prometheus {
         let target = |replica: &Replica| {
             format!("  - {{targets: ['{}'], labels: {{pod: {}}}}}\n", replica.address(), replica.identity())
         };
         let targets: String = self.replicas.iter().map(target).collect();
         let jobs = ["pods", "services"].map(|job| format!("- job_name: {job}\n  static_configs:\n{targets}")).concat();
-        let rules = RULES.replace("interval: 15s", "interval: 1s").replace("  for: ", "  # ").replace("> 120", "> 5");
+        let rules = rules.replace("interval: 15s", "interval: 1s").replace("  for: ", "  # ").replace("> 120", "> 5");
         let configuration = format!("{jobs}rule_files: [rules.yaml]\n");
         Prometheus::start(Duration::from_secs(2), &configuration, &[("rules.yaml", &rules)])
     }
@@ -87,7 +119,7 @@ impl Fixture {
             let nodes = metrics.keys().filter_map(|series| series.strip_prefix("redleader_node_up"));
             let rates: Vec<_> = nodes.map(|node| (format!("redleader_node_clock_rate_ratio{node}"), 1.0)).collect();
             metrics.extend(rates);
-            metrics.retain(|series, value| is_needed(series, *value));
+            metrics.retain(|series, value| is_needed(&self.dashboards, series, *value));
             let now = clock::now();
             (pod.to_owned(), (metrics, wall_clock::seconds_of(now, now)))
         };
@@ -97,16 +129,17 @@ impl Fixture {
 
 /// Returns false for series that no panel queries and for most unused error counters, which would dominate the backfill
 /// time.
-fn is_needed(series: &str, value: f64) -> bool {
+fn is_needed(dashboards: &str, series: &str, value: f64) -> bool {
     let name = series.split('{').next().unwrap();
     let is_idle = name == "redleader_node_errors_total" && value == 0.0 && !series.contains("connect");
-    !is_idle && (OVERVIEW.contains(name) || FLEET.contains(name))
+    !is_idle && dashboards.contains(name)
 }
 
 /// Injects faults, checks the alerts, and returns snapshots before, during and after an outage of [`ONE_LEADER`].
-fn run_outage() -> [Snapshot; 3] {
-    let fixture = Fixture::start();
-    let prometheus = fixture.start_prometheus();
+fn run_outage(released: Option<&Released>) -> [Snapshot; 3] {
+    let fixture = Fixture::start(released);
+    let rules = [RULES].into_iter().chain(released.map(|released| released.rules.as_str()));
+    let servers: Vec<Prometheus> = rules.map(|rules| fixture.start_prometheus(rules)).collect();
     eventually("app-0 leads", SOON, || {
         if fixture.replicas[1].leads() {
             fixture.replicas[1].command(&["resign", "--for", "5s"]);
@@ -115,7 +148,7 @@ fn run_outage() -> [Snapshot; 3] {
     });
     let before = fixture.snapshot(&["app-0", "jobs-0", "backup-0", "ci-0", "ci-1"], &[]);
     eventually("the rules record all locks", SOON, || {
-        (prometheus.query("namespace_lock:redleader_led:timestamp").len() == 4).then_some(())
+        servers.iter().all(|server| server.query("namespace_lock:redleader_led:timestamp").len() == 4).then_some(())
     });
     fixture.replicas[2].kill9();
     fixture.proxies.iter().for_each(|proxy| proxy.set(Mode::Refuse));
@@ -123,7 +156,7 @@ fn run_outage() -> [Snapshot; 3] {
     fixture.replicas[0].kill9();
     fixture.proxies[..2].iter().for_each(|proxy| proxy.set(Mode::Pass));
     let after = fixture.snapshot(&["app-1", "ci-0", "ci-1"], &["backup-0"]);
-    check_alerts(&prometheus);
+    servers.iter().for_each(check_alerts);
     [before, during, after]
 }
 
@@ -163,21 +196,18 @@ fn check_alerts(prometheus: &Prometheus) {
     }
 }
 
-/// Builds the rows of the table in the docs from one dashboard in each of the states.
+/// Returns false for the panels that count events.
+fn shows_state(panel: &Json) -> bool {
+    panel["type"] != "piechart" && panel["maxDataPoints"].is_null()
+}
+
+/// Builds the rows of a table in panels.md from one dashboard in each of the states.
 fn table(states: &[Json]) -> String {
-    let shows_state = |panel: &Json| {
-        let counts_events = panel["type"] == "piechart" || panel["maxDataPoints"].is_number();
-        panel["type"] != "row" && !counts_events
-    };
     let row = |(index, panel): (usize, &Json)| {
         let cells: Vec<String> = states.iter().map(|board| reading(&board["panels"][index], END)).collect();
         format!("| {} | {} |\n", panel["title"].as_str().unwrap(), cells.join(" | "))
     };
     list(&states[0]["panels"]).enumerate().filter(|(_, panel)| shows_state(panel)).map(row).collect()
-}
-
-fn panel<'a>(board: &'a Json, title: &str) -> &'a Json {
-    list(&board["panels"]).find(|panel| panel["title"] == title).unwrap_or_else(|| panic!("no panel {title}"))
 }
 
 /// Checks that the panels that count events match the counters of the replicas of [`ONE_LEADER`], in any time range.
@@ -186,26 +216,25 @@ fn check_events(overview: &Json, fleet: &Json, [before, during, after]: &[Snapsh
     let total = |board, title| points(panel(board, title)).map(|(_, _, value)| value).sum::<f64>();
     let counted = |name, labels| sum(replaced, name, labels) + sum(successor, name, labels);
     assert_eq!(total(overview, "Step-downs by reason"), counted("stepdowns_total", &[]));
-    assert_eq!(total(overview, "Attempts by outcome"), counted("acquire_attempts_total", &[]));
+    assert_eq!(total(overview, "Acquire attempts by outcome"), counted("acquire_attempts_total", &[]));
     assert_eq!(total(overview, "Errors by kind"), counted("node_errors_total", &[]));
     assert_eq!(total(fleet, "Elections"), counted("transitions_total", &[("event", "elected")]));
-    assert!(total(overview, "Failed releases and extends") > 0.0);
-    assert!(total(fleet, "Redis nodes that are down") > 0.0);
+    assert!(total(overview, "Failed extends and releases") > 0.0);
+    assert!(total(fleet, "Backend outages") > 0.0);
 
     let rejected = |metrics| sum(metrics, "node_errors_total", &[("kind", "connect")]);
     let faults = rejected(replaced) + rejected(successor) - rejected(&before["app-0"].0) - rejected(&before["app-1"].0);
-    assert!(total(overview, "Errors by Redis node") >= faults, "faults of deleted pods must count");
+    assert!(total(overview, "Errors in the time range") >= faults, "faults of deleted pods must count");
 
     let grown = |name| sum(successor, name, &[]) - sum(&before["app-1"].0, name, &[]);
     let gap = grown("failover_gap_seconds_sum") / grown("failover_gap_seconds_count");
-    let (_, _, drawn) = points(panel(overview, "Time without a leader before an election")).last().unwrap();
+    let (_, _, drawn) = points(panel(overview, "Time without a leader (at least)")).last().unwrap();
     assert!((drawn - gap).abs() < 0.001, "{gap} s are drawn as {drawn} s");
 
-    let down = points(panel(overview, "Redis node state")).filter(|(_, _, state)| *state == 0.0);
+    let down = points(panel(overview, "Backend health history")).filter(|(_, _, state)| *state == 0.0);
     assert_eq!(down.map(|(labels, ..)| labels.to_string()).collect::<BTreeSet<_>>().len(), 2, "down hides quarantine");
     assert_eq!(total(overview, "Proxy requests by outcome"), 2.0);
-    for title in
-        ["Redis nodes that may evict", "Publish errors", "Not yet published", "Proxy hold time", "Proxy connections"]
+    for title in ["Unsafe eviction policy", "Publish errors", "Pending updates", "Proxy hold time", "Proxy connections"]
     {
         assert!(total(overview, title) > 0.0, "{title}");
     }
@@ -227,30 +256,60 @@ fn add_synthetic_faults(during: &mut Snapshot) {
     metrics.insert(r#"redleader_publish_errors_total{target="label",code="timeout"}"#.to_owned(), 3.0);
 }
 
+/// Checks that every query of the dashboards of 4e8cfcd returns data from current replicas.
+fn check_released_dashboards(boards: &[Json; 2], prometheus: &Prometheus) {
+    for (board, lock) in boards.iter().zip([Some(ONE_LEADER), None]) {
+        let opened = View { board, lock, range: HOUR, end: END }.open(prometheus);
+        for panel in list(&opened["panels"]) {
+            for target in list(&panel["targets"]) {
+                assert!(target["series"][0].is_object(), "4e8cfcd: {} {} is empty", panel["title"], target["refId"]);
+            }
+        }
+    }
+}
+
+/// Checks that Overview shows as much of the replica of 4e8cfcd as of a current one, while both lead.
+fn check_released_replica(board: &Json, prometheus: &Prometheus) {
+    let end = END - 1800;
+    let [current, released] =
+        [ONE_LEADER, NO_REPLICAS].map(|lock| View { board, lock: Some(lock), range: HOUR, end }.open(prometheus));
+    for (current, released) in
+        list(&current["panels"]).zip(list(&released["panels"])).filter(|(one, _)| shows_state(one))
+    {
+        let has_data = |panel| points(panel).any(|(_, at, _)| at == end as f64);
+        assert_eq!(has_data(released), has_data(current), "{}", current["title"]);
+    }
+    let timeout = |board| last_value(panel(board, "Extend latency history"), "request timeout", end);
+    assert_eq!(timeout(&current), Some(1.0));
+    assert_eq!(timeout(&released), Some(if setting(RELEASED_BINARY).is_some() { 0.4 } else { 1.0 }));
+}
+
 #[test]
 #[ignore = "needs Prometheus: make test"]
 fn every_dashboard_query_returns_the_documented_data_from_prometheus() {
-    let mut snapshots = run_outage();
+    let released = Released::read();
+    let mut snapshots = run_outage(released.as_ref());
     add_synthetic_faults(&mut snapshots[1]);
     let [before, during, after] = &snapshots;
     let prometheus =
         Prometheus::back_filled(&week::samples(&[(3660, before), (1500, during), (1485, after)], ONE_LEADER));
+    let (overview, fleet) = (expanded(OVERVIEW), expanded(FLEET));
     let open = |board, lock, range: Range| View { board, lock, range, end: END }.open(&prometheus);
-    let (mut boards, mut tables) = (Vec::new(), BTreeSet::new());
+    let mut tables = BTreeSet::new();
     for range in [HOUR, DAY, WEEK] {
-        let [overviews, fleets] = ["overview", "fleet"]
+        let [overviews, fleets] = [&overview, &fleet]
             .map(|board| [NO_LEADER, ONE_LEADER, TWO_LEADERS, NO_REPLICAS].map(|lock| open(board, Some(lock), range)));
         tables.extend([table(&overviews), table(&fleets)]);
         check_events(&overviews[1], &fleets[1], &snapshots);
-        let all = open("fleet", None, range);
-        assert_eq!(reading(panel(&all, "Without a leader"), END), "2 (red)");
+        let all = open(&fleet, None, range);
+        assert_eq!(["No leader", "Unknown"].map(|title| reading(panel(&all, title), END)), ["1 (red)", "1 (grey)"]);
         let outages = points(panel(&all, "Locks without exactly one leader"));
         let old = outages.filter(|(_, at, _)| *at < (END - HOUR.length - 60) as f64).count();
         assert_eq!(old, usize::from(END - range.length < OLD_OUTAGE), "an outage of one scrape in {range:?}");
-        boards.extend(overviews.into_iter().chain([all]));
     }
-    if let Some(directory) = setting("REDLEADER_PICTURES") {
-        std::fs::write(std::path::Path::new(&directory).join("panels.json"), Json::from(boards).to_string()).unwrap();
+    check_released_replica(&overview, &prometheus);
+    if let Some(released) = &released {
+        check_released_dashboards(&released.dashboards.each_ref().map(|text| expanded(text)), &prometheus);
     }
     let page = std::fs::read_to_string("tests/it/monitoring/prometheus_story/panels.md").unwrap();
     tables.retain(|rows| !page.contains(&format!("---|\n{rows}\n")));

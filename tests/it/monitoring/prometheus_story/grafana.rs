@@ -1,10 +1,10 @@
-//! A stand-in for Grafana, which the tests do not have. It runs a dashboard's queries and describes the results as
-//! text.
+//! Runs a dashboard's queries and describes the results as text. `make dashboards` tests the rendering.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 
+use crate::monitoring::dashboards::list;
 use test_support::Prometheus;
 
 /// A time range with the steps of its lines and of its bars, in seconds.
@@ -20,9 +20,9 @@ pub(super) const DAY: Range = Range { length: 86_400, step: 120, bar: 600 };
 pub(super) const WEEK: Range = Range { length: 7 * 86_400, step: 900, bar: 3600 };
 
 /// The user's selection at the top of a dashboard.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(super) struct View<'a> {
-    pub(super) board: &'a str,
+    pub(super) board: &'a Json,
     /// The selected lock, or `None` for all.
     pub(super) lock: Option<&'a str>,
     pub(super) range: Range,
@@ -30,11 +30,11 @@ pub(super) struct View<'a> {
 }
 
 impl View<'_> {
-    /// Returns the dashboard with `series` and `step` added to each target. Also runs the queries of variables and
+    /// Returns the dashboard with `series` added to each target. Also runs the queries of variables and
     /// annotations.
     pub(super) fn open(&self, prometheus: &Prometheus) -> Json {
-        let path = format!("charts/redleader-monitoring/files/dashboards/{}.json", self.board);
-        let mut board: Json = serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
+        let mut board = self.board.clone();
+        let view = format!("{} of {:?} over {:?}", board["title"], self.lock, self.range);
         let from = self.end - self.range.length;
         for panel in board["panels"].as_array_mut().unwrap() {
             let min_step = panel["interval"].as_str().map_or(0, seconds);
@@ -44,26 +44,21 @@ impl View<'_> {
                 let from = if target["instant"] == true { self.end } else { from };
                 let series = prometheus.query_range(&query, from, self.end, step);
                 let mut points = series.iter().flat_map(|series| &series.points);
-                assert!(points.all(|(_, value)| value.is_finite()), "{self:?}: not a number: {query}");
+                assert!(points.all(|(_, value)| value.is_finite()), "{view}: not a number: {query}");
                 target["series"] =
                     series.iter().map(|one| json!({"labels": one.labels, "points": one.points})).collect();
-                target["step"] = step.into();
             }
         }
         for query in list(&board["annotations"]["list"]).filter_map(|annotation| annotation["expr"].as_str()) {
             let elections = prometheus.query_range(&self.interpolate(query, 60), from, self.end, 60);
-            assert!(!elections.is_empty(), "{self:?}: {query}");
+            assert!(!elections.is_empty(), "{view}: {query}");
         }
         for query in list(&board["templating"]["list"]).filter_map(|variable| variable["definition"].as_str()) {
             let (selector, label) = query["label_values(".len()..query.len() - 1].rsplit_once(", ").unwrap();
             let offered = prometheus.label_values(label, &self.interpolate(selector, 0), from, self.end);
-            assert_eq!(offered.is_empty(), label == "cluster", "{self:?}: {query}");
-            assert!(
-                label != "lock" || self.lock.is_none_or(|lock| offered.iter().any(|name| name == lock)),
-                "{self:?}"
-            );
+            assert_eq!(offered.is_empty(), label == "cluster", "{view}: {query}");
+            assert!(label != "lock" || self.lock.is_none_or(|lock| offered.iter().any(|name| name == lock)), "{view}");
         }
-        board["view"] = json!({"from": from, "to": self.end, "lock": self.lock});
         board
     }
 
@@ -73,7 +68,7 @@ impl View<'_> {
     /// those of Fleet. It escapes quotes like this with `prometheusSpecialCharsInLabelValues`. Names without quotes are
     /// unaffected by that setting.
     fn interpolate(&self, query: &str, step: u64) -> String {
-        let is_multi = self.board == "fleet";
+        let is_multi = self.board["uid"] == "redleader-fleet";
         let lock = self.lock.map_or(".*".to_owned(), |lock| {
             escape(&escape(lock, if is_multi { r#"\"'$^*{}[]+?.()|"# } else { "" }), r#"\""#)
         });
@@ -101,8 +96,14 @@ fn seconds(interval: &str) -> u64 {
     number.parse::<u64>().unwrap() * if unit == "m" { 60 } else { 1 }
 }
 
-pub(super) fn list(json: &Json) -> impl Iterator<Item = &Json> {
-    json.as_array().into_iter().flatten()
+pub(super) fn panel<'a>(board: &'a Json, title: &str) -> &'a Json {
+    list(&board["panels"]).find(|panel| panel["title"] == title).unwrap_or_else(|| panic!("no panel {title}"))
+}
+
+/// Returns the value of the query with this legend at the end of the range.
+pub(super) fn last_value(panel: &Json, legend: &str, end: u64) -> Option<f64> {
+    let target = list(&panel["targets"]).find(|target| target["legendFormat"] == legend).unwrap();
+    list(&target["series"][0]["points"]).find(|point| point[0] == end as f64)?[1].as_f64()
 }
 
 /// Returns the labels, time and value of each point from the first query of a panel.
@@ -117,11 +118,12 @@ pub(super) fn reading(panel: &Json, end: u64) -> String {
     let config = &panel["fieldConfig"]["defaults"];
     let now = points(panel).filter(|(_, at, value)| *at == end as f64 && (panel["type"] != "heatmap" || *value > 0.0));
     let words: BTreeSet<String> = now.map(|(labels, _, value)| describe_point(panel, labels, value)).collect();
-    match (words.is_empty(), panel["type"] == "stat") {
+    let text = match (words.is_empty(), panel["type"] == "stat") {
         (false, _) => Vec::from_iter(words).join(", "),
         (true, true) => coloured(config, config["noValue"].as_str().unwrap_or("No data"), f64::MIN),
         (true, false) => "blank".to_owned(),
-    }
+    };
+    text.replace("#808080", "grey")
 }
 
 fn describe_point(panel: &Json, labels: &Json, value: f64) -> String {
@@ -133,7 +135,7 @@ fn describe_point(panel: &Json, labels: &Json, value: f64) -> String {
     match panel["type"].as_str().unwrap() {
         "stat" if config["mappings"][0]["options"][value.to_string()].is_object() => mapped(&config["mappings"]),
         "state-timeline" => mapped(&config["mappings"]),
-        "table" => mapped(&panel["fieldConfig"]["overrides"][0]["properties"][2]["value"]),
+        "table" => mapped(&panel["fieldConfig"]["overrides"][0]["properties"][0]["value"]),
         "stat" if panel["options"]["textMode"] == "name" => coloured(config, labels["holder"].as_str().unwrap(), value),
         "stat" if config["unit"] == "none" && value < 100.0 => coloured(config, &value.to_string(), value),
         _ => "values".to_owned(),

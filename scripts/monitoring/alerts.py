@@ -1,0 +1,218 @@
+"""The alerts. Each has a runbook in docs/runbooks, and tests in charts/redleader-monitoring/tests."""
+
+from dataclasses import dataclass
+
+from promql import LOCK, REDIS, per_lock
+from records import ALL, ELECTIONS, LATE_EXTENDS, LEADERS, LED, NODES, READY, SEEN, SIGNALS, SPARE, fresh
+from states import NO_LEADER, NO_REPLICAS, OTHER_ELECTOR, TWO_LEADERS, above_quorum, in_state
+
+
+@dataclass(frozen=True, kw_only=True)
+class Alert:
+    name: str
+    # The chart's `rules.thresholds` replace the number at the end of an expression.
+    expr: str
+    wait: str = ""
+    severity: str = "warning"
+    summary: str
+    description: str
+    comment: str = ""
+
+
+def filtered(value: str, allowed: str) -> str:
+    """Replaces the characters that could form a command, a link or a mention in a shell or a chat."""
+    return "{{ " + value + " | reReplaceAll `[^" + allowed + ']|://` "?" }}'
+
+
+def by_backend(lease: str, redis: str) -> str:
+    """Selects a text by the label `node`."""
+    return '{{ if match "^lease " $labels.node }}' + lease + "{{ else }}" + redis + "{{ end }}"
+
+
+NAME_CHARACTERS, ADDRESS_CHARACTERS = r"\pL\pN_.:/+(){}-", r"\w.:/\[\]-"
+NAME = filtered("$labels.lock", NAME_CHARACTERS)
+HOLDER = "{{ if $labels.holder }} (" + filtered("$labels.holder", NAME_CHARACTERS) + "){{ end }}"
+REDIS_NODE = "Redis node " + filtered("$labels.node", ADDRESS_CHARACTERS)
+NODE = by_backend("Lease " + filtered('$labels.node | reReplaceAll "^lease " ""', ADDRESS_CHARACTERS), REDIS_NODE)
+IN_NAMESPACE = "{{ with $labels.namespace }} in {{ . }}{{ end }}"
+FULL_NAME = NAME + IN_NAMESPACE
+POD, VALUE = "{{ $labels.pod }}", "{{ $value }}"
+PERCENTAGE, DURATION = "{{ $value | humanizePercentage }}", "{{ $value | humanizeDuration }}"
+
+PER_NODE, PER_POD = "cluster, namespace, node", "cluster, namespace, pod"
+HELD_ELSEWHERE = per_lock(in_state(OTHER_ELECTOR, SIGNALS))
+MISMATCH = "redleader_list_mismatch"
+
+
+def publish_errors(window: str) -> str:
+    errors = f"increase(redleader_publish_errors_total[{window}])"
+    return f"sum by ({PER_POD}, target) (max by ({PER_POD}, target, code) ({errors}))"
+
+
+ALERTS = (
+    Alert(
+        comment="A failed scrape of the leader is not an outage, because the other replicas still observe a holder. "
+                "A lock that never had a leader gets 15 minutes, because its images may still be pulled.",
+        name="RedleaderNoLeader",
+        expr=f"({in_state(NO_LEADER, SIGNALS)})\nand on ({LOCK}) ({LED} or {LEADERS} offset 15m)",
+        wait="1m",
+        severity="critical",
+        summary=f"No replica leads {NAME}",
+        description=f"For a minute, no replica of {FULL_NAME} has led or observed a holder. Work that requires the "
+                    "leader has stopped. Get the reason from any replica with `redleader status`, then check the "
+                    "backend with `redleader doctor`. Do not delete the lock.",
+    ),
+    Alert(
+        comment="A warning, because the other elector does the work during a migration. Only a Lease names its holder.",
+        name="RedleaderHeldByAnotherElector",
+        expr=f"group by ({LOCK}, holder) ({fresh('foreign_holder_info')})\nand on ({LOCK}) {HELD_ELSEWHERE}\n"
+             f"or on ({LOCK}) {HELD_ELSEWHERE}",
+        wait="5m",
+        summary=f"Another elector{HOLDER} holds {NAME}",
+        description=f"For five minutes, an elector that is not redleader{HOLDER} has held {FULL_NAME}. No replica can "
+                    "lead until it releases the lock. Finish the migration, or give one of them another lock name.",
+    ),
+    Alert(
+        comment="A warning, because a workload that was scaled to zero or removed looks like one that has failed.",
+        name="RedleaderReplicasGone",
+        expr=f"time() - {NO_REPLICAS.condition(SIGNALS)} > 120",
+        wait="1m",
+        summary=f"All replicas of {NAME} are gone",
+        description=f"No replica of {FULL_NAME} has been scraped for {DURATION}. Unless only the scrapes fail, its "
+                    "work has stopped. Check whether its pods or processes run, and then their targets in Prometheus. "
+                    "If the workload was scaled to zero or removed on purpose, silence this alert.",
+    ),
+    Alert(
+        comment="It stays active for five minutes, so that a short overlap is reported too.",
+        name="RedleaderTwoLeaders",
+        expr=in_state(TWO_LEADERS, SIGNALS),
+        severity="critical",
+        summary=f"{VALUE} replicas led {NAME} at once",
+        description=f"{VALUE} replicas of {FULL_NAME} led at the same time within the last five minutes. If both "
+                    "still lead, stop the one with the smaller fencing token. Then check that they use the same "
+                    "backend, and run `redleader doctor`.",
+    ),
+    Alert(
+        comment="No other alert would report that Prometheus has never scraped a replica.",
+        name="RedleaderNotScraped",
+        expr="absent(redleader_is_leader)",
+        wait="1h",
+        summary="Prometheus scrapes no replica of redleader",
+        description="For an hour, Prometheus has had no sample of any replica, so the state of every lock is unknown. "
+                    "Check the targets of its PodMonitor, ServiceMonitor or scrape job.",
+    ),
+    Alert(
+        comment="A rollout of a few replicas causes fewer elections, even if each of them hands over once.",
+        name="RedleaderFlapping",
+        expr=f"{ELECTIONS} > 5",
+        summary=f"{NAME} changes its leader too often",
+        description=f"{FULL_NAME} had at least {VALUE} elections within 15 minutes, and each one restarts the work. "
+                    "Find the reasons in `redleader_stepdowns_total`. If there are none, check for restarts and OOM "
+                    "kills.",
+    ),
+    Alert(
+        name="RedleaderExtendMarginLow",
+        expr=f"{LATE_EXTENDS} > 0.1",
+        wait="5m",
+        summary=f"The leader of {NAME} extends its lock late",
+        description=f"{PERCENTAGE} of the extends of {FULL_NAME} are confirmed with less than a third of the validity "
+                    "left. If one is too late, the leadership ends. Check the backend's latency with `redleader "
+                    "doctor`, and whether the leader gets enough CPU.",
+    ),
+    Alert(
+        comment="It waits longer than it takes to drain a Kubernetes node and start its pods elsewhere.",
+        name="RedleaderNodeDown",
+        expr=f"count by ({PER_NODE}) (max by ({PER_NODE}, pod, instance) (redleader_node_up == 0))",
+        wait="10m",
+        summary=f"{NODE} is unavailable",
+        description=f"{NODE} has been unavailable to {VALUE} of the replicas{IN_NAMESPACE} for ten minutes. Run "
+                    "`redleader doctor` on such a replica for the reason. " + by_backend(
+                        "These replicas cannot lead. Check the API server and their RBAC permissions.",
+                        "Leadership continues while a quorum remains. Restore the Redis node at the same address, "
+                        "with or without its data."),
+    ),
+    Alert(
+        comment="A Lease, and a list of one or two Redis nodes, never has a spare node. A warning, because one Redis "
+                "node raises it for all of its locks. RedleaderNoLeader pages if the quorum is lost.",
+        name="RedleaderQuorumAtRisk",
+        expr=f"{SPARE} <= 0\nand {above_quorum(ALL, NODES)} > 0",
+        wait="10m",
+        summary=NAME + " has {{ if lt $value 0.0 }}no quorum of Redis nodes{{ else }}no spare Redis node{{ end }}",
+        description=f"For ten minutes, so many Redis nodes of {FULL_NAME} have been down or in quarantine that "
+                    "{{ if lt $value 0.0 }}no replica can lead{{ else }}one more failure ends the leadership{{ end }}. "
+                    "Find them with `redleader status`, and restart no other Redis node until they are back.",
+    ),
+    Alert(
+        comment="One restart causes a quarantine of seconds, so a quarter of the time means repeated data loss. "
+                "Replicas that have just started have too few samples.",
+        name="RedleaderNodeQuarantined",
+        expr=f"max by ({PER_NODE}) (\n"
+             "  avg_over_time(redleader_node_quarantined[15m]) and redleader_node_quarantined offset 15m\n) > 0.25",
+        wait="5m",
+        summary=f"{NODE} is repeatedly in quarantine",
+        description=f"{NODE} was in quarantine for replicas{IN_NAMESPACE} for {PERCENTAGE} of the last 15 minutes, "
+                    "because it may have lost a grant. " + by_backend(
+                        "Find the client that deletes or overwrites the Lease.",
+                        "Check for restarts, failovers and flushes of that server."),
+    ),
+    Alert(
+        name="RedleaderEvictionPolicyBad",
+        expr=f"max by ({PER_NODE}) (redleader_node_eviction_policy_bad) == 1",
+        wait="5m",
+        summary=f"{REDIS_NODE} may evict the lock",
+        description=f"{REDIS_NODE} of replicas{IN_NAMESPACE} has a memory limit and a policy that may evict the "
+                    "lock's keys. Set its maxmemory-policy to noeviction. Replicas detect that within a minute.",
+    ),
+    Alert(
+        comment="The window of one minute resolves the alert when the failures stop.",
+        name="RedleaderPublishFailing",
+        expr=f"max by ({PER_POD}, target) (redleader_publish_pending) > 0\n"
+             f"or {publish_errors('10m')} > 10\nand {publish_errors('1m')} > 0",
+        wait="2m",
+        summary=f"{POD} cannot publish its state in Kubernetes",
+        description="The {{ $labels.target }} that " + f"{POD}{IN_NAMESPACE} publishes has been out of date for two "
+                    "minutes, or its requests keep failing. Clients that select the leader by it may reach the wrong "
+                    "pod. The log of redleader in that pod has the API server's response, such as a missing RBAC "
+                    "permission.",
+    ),
+    Alert(
+        comment="A pod that has never been Ready gets 15 minutes, because the app's image may still be pulled.",
+        name="RedleaderLeaderNotReady",
+        expr=f"count by ({LOCK}, pod) ({SEEN})\nand on ({PER_POD}) {READY} == 0\n"
+             f"and on ({PER_POD}) (max_over_time({READY}[15m]) == 1 or {READY} offset 15m)",
+        wait="2m",
+        severity="critical",
+        summary=f"The leader of {NAME} is not Ready",
+        description=f"Pod {POD}{IN_NAMESPACE} has led {NAME} for two minutes without being Ready. No Service sends it "
+                    "requests, and no other pod may do its work. Find the failing probe with `kubectl describe pod`. "
+                    "To hand over, run `redleader resign --for 10m` in the pod.",
+    ),
+    Alert(
+        comment="The clock margin is 10 % by default, and 1 % is a hundred times the error of a healthy clock. A Lease "
+                "is excluded, because the API server's clock does not decide when it expires.",
+        name="RedleaderClockRateSuspicious",
+        expr=f"max by ({PER_NODE}) (abs({ALL.replica('node_clock_rate_ratio', REDIS)} - 1)) > 0.01",
+        wait="5m",
+        summary=f"The clock of {REDIS_NODE} runs at a wrong rate",
+        description=f"The clock of {REDIS_NODE} drifts by {PERCENTAGE} against those of replicas{IN_NAMESPACE}. Beyond "
+                    "the clock margin, two replicas could lead. Check the time service of its host, or of the "
+                    "replica's host if all Redis nodes are reported.",
+    ),
+    Alert(
+        comment="Lists that differ by exactly one Redis node are safe, so their rollout gets half an hour.",
+        name="RedleaderListMismatch",
+        expr=f"""{per_lock(MISMATCH, "max")} == 1
+unless (
+  count by ({LOCK}) (
+    count by ({LOCK}, node) (redleader_node_up * ignoring (node, lock) group_left (lock) {MISMATCH})
+    < on ({LOCK}) group_left () {per_lock(MISMATCH, "count")}
+  ) == 1
+  unless {per_lock(f"{MISMATCH} offset 30m", "max")} == 1
+)""",
+        wait="5m",
+        summary=f"Replicas of {NAME} have different lists of Redis nodes",
+        description=f"A replica of {FULL_NAME} uses a different list of Redis nodes than the holder. Lists may differ "
+                    "by one Redis node, and only during a rollout. Compare `--redis` of all replicas, and finish or "
+                    "undo the rollout.",
+    ),
+)

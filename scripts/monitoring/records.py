@@ -1,0 +1,114 @@
+"""The recording rules. Their names are released, so they must keep working."""
+
+from dataclasses import dataclass
+
+from promql import LOCK, Scope, counted_elections, elections, per_lock
+from states import Signals, above_quorum, can_vote, confirmed_leaders, count_leaderships, leader_began
+
+ALL = Scope()
+# Older samples are from replicas whose series ended without a staleness marker.
+FRESH_SECONDS = 90
+
+SEEN = "instance:redleader_leader_seen:timestamp"
+BEGAN = "instance:redleader_leader_since:timestamp"
+TOKEN = "instance:redleader_leader_token:last"
+CONFIRMED = "instance:redleader_leader_confirmed:timestamp"
+AT_ONCE = "namespace_lock:redleader_leaders_at_once:count"
+LEADERS = "namespace_lock:redleader_leaders:count"
+LED = "namespace_lock:redleader_led:timestamp"
+SCRAPED = "namespace_lock:redleader_scraped:timestamp"
+LATEST_TOKEN = "namespace_lock:redleader_fencing_token:max"
+ELECTIONS = "namespace_lock:redleader_elections:increase15m"
+LATE_EXTENDS = "namespace_lock:redleader_extends_late:ratio_rate5m"
+VOTES = "instance:redleader_votes:sum"
+NODES = "instance:redleader_nodes:count"
+SPARE = "namespace_lock:redleader_votes_to_spare:max"
+READY = "namespace_pod:redleader_ready:max"
+
+
+@dataclass(frozen=True)
+class Record:
+    name: str
+    expr: str
+    comment: str = ""
+
+
+def fresh(metric: str, *matchers: str) -> str:
+    return f"(time() - timestamp({ALL.lock(metric, *matchers)}) < {FRESH_SECONDS})"
+
+
+def remembered(name: str, expr: str, comment: str) -> Record:
+    """Keeps a timestamp for a day after `expr` ends. The chart substitutes `missedHours` for `time() - 86400`."""
+    return Record(name, f"{expr}\nor last_over_time({name}[1h]) > time() - 86400", comment)
+
+
+SIGNALS = Signals(
+    replicas=LEADERS,
+    leaders=f"{LEADERS} > 0",
+    leaders_at_once=f"max_over_time({AT_ONCE}[5m])",
+    holders=fresh,
+    known=SCRAPED,
+)
+
+RECORDS = (
+    Record(
+        SEEN,
+        f"timestamp(redleader_leader_since_timestamp_seconds) > time() - {FRESH_SECONDS}\nand redleader_is_leader == 1",
+        "The time of each leader's last sample. That sample still says 1 after a crash or a handover.",
+    ),
+    Record(
+        BEGAN,
+        f"({leader_began(ALL)}\n  or redleader_leader_since_timestamp_seconds)\nand {SEEN}",
+        "The start of each leadership on the clock of Prometheus, because the replica's clock may be wrong. It is late "
+        "by one extend at most. If a scrape drops the time of the last extend, the replica's clock is used.",
+    ),
+    Record(TOKEN, f"redleader_fencing_token and {SEEN}"),
+    Record(
+        CONFIRMED,
+        confirmed_leaders(f"last_over_time({SEEN}[1m])", f"last_over_time({BEGAN}[1m])"),
+        "Leaders that were sampled at least two seconds after the latest leadership began. The others may have handed "
+        "over or died. This also holds for old samples, so a short overlap is found within a minute.",
+    ),
+    Record(
+        AT_ONCE,
+        count_leaderships(f"last_over_time({TOKEN}[1m])", CONFIRMED)
+        + "\nor " + per_lock(f"count by ({LOCK}, pod, instance) ({CONFIRMED})", "count"),
+        "The number of simultaneous leaderships. Each has its own token, also if two jobs scrape its pod. If a scrape "
+        "drops the tokens, pods are counted.",
+    ),
+    Record(LEADERS, f"{AT_ONCE} > 1\nor {per_lock(SEEN)}\nor 0 * {per_lock(fresh('is_leader'))}"),
+    remembered(LED, f"0 * ({SIGNALS.leaders}) + time()", "The last time at which the lock had a leader, for a day."),
+    remembered(SCRAPED, per_lock("timestamp(redleader_is_leader)", "max"),
+               "The last time at which a replica of the lock was scraped, for a day."),
+    Record(LATEST_TOKEN, per_lock("redleader_fencing_token", "max")),
+    Record(
+        ELECTIONS,
+        elections(f"changes({LATEST_TOKEN}[15m])", counted_elections(ALL, "15m")),
+        "The larger of two exact counts. Tokens show the elections of replicas that crash and lose their counters. "
+        "Counters show leaderships that begin and end between two scrapes.",
+    ),
+    Record(
+        LATE_EXTENDS,
+        per_lock('rate(redleader_extend_margin_ratio_bucket{le="0.3"}[5m])', "sum")
+        + f"\n/ ({per_lock('rate(redleader_extend_margin_ratio_count[5m])', 'sum')} > 0)",
+        "The fraction of extends that were confirmed with less than a third of the validity left.",
+    ),
+    Record(
+        "namespace_lock:redleader_extend_duration_seconds:p99_rate5m",
+        f"histogram_quantile(0.99, sum by ({LOCK}, le) (rate(redleader_extend_duration_seconds_bucket[5m])))",
+    ),
+    Record(VOTES, f"sum without (node) ({can_vote(ALL)})", "The nodes that can vote for each replica."),
+    Record(NODES, "count without (node) (redleader_node_up)"),
+    Record(
+        SPARE,
+        above_quorum(ALL, VOTES),
+        "The number of nodes that may still fail, as the best-connected replica reports it. One partitioned replica "
+        "does not put the quorum at risk.",
+    ),
+    Record(
+        READY,
+        'max by (cluster, namespace, pod) (kube_pod_status_ready{condition="true"})\n'
+        "and on (cluster, namespace, pod) redleader_is_leader",
+        "1 if the replica's pod is Ready. This needs kube-state-metrics, scraped with honor_labels.",
+    ),
+)
