@@ -39,7 +39,7 @@ rules:
     elections: 5
     # RedleaderExtendMarginLow: the maximum fraction of late extends.
     lateExtends: 0.1
-    # RedleaderNodeQuarantined: the maximum fraction of 15 minutes that a Redis node may spend in quarantine.
+    # RedleaderNodeQuarantined: the maximum fraction of 15 minutes that a Redis node or Lease may spend in quarantine.
     quarantined: 0.25
     # RedleaderClockRateSuspicious: the maximum clock rate error.
     clockRate: 0.01
