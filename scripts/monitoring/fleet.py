@@ -1,15 +1,20 @@
 """The Fleet dashboard, which shows all locks."""
 
-from grafana import (Json, Panel, Visual, bars, dashboard, label_variable, mappings, override, stat, thresholds,
-                     timeline, visualize)
-from promql import LOCK, Scope, counted_elections, elections, growth, mean_rate, per_lock, total
+from grafana import (Json, Panel, Queries, Visual, bars, dashboard, label_variable, mappings, override, stat,
+                     thresholds, timeline, visualize)
+from promql import LOCK, Scope, counted_elections, elections, growth, mean_rate, per_lock, relabel, total
 from states import (BACKEND_STATES, HEALTHY, LEADER, LEADER_NOT_SCRAPED, LOCK_STATES, NO_LEADER, NO_REPLICAS,
                     OTHER_ELECTOR, TWO_LEADERS, UNKNOWN, WARNING, LockState, backend_state, in_state, lock_state,
                     raw_signals, worst_lock_state)
 
 ALL = Scope(('cluster=~"$cluster"', 'job=~"$job"', 'namespace=~"$namespace"'), ('lock=~"$lock"',))
 SIGNALS = raw_signals(ALL)
-LOCK_LEGEND = "{{cluster}} {{namespace}} {{lock}}"
+
+
+def by_path(series: str, last: str = "lock") -> Queries:
+    """Names each series cluster/namespace/lock, without the parts that it lacks."""
+    joined = f'label_join({series}, "path", "/", "cluster", "namespace", "{last}")'
+    return {"{{path}}": relabel(joined, "path", "$1", "/*(.*)")}
 
 
 def count(panel: Panel, locks: str, colour: str, zero: str = HEALTHY) -> Visual:
@@ -64,13 +69,13 @@ def table() -> Visual:
     # Each column has its field in the merged results, its heading and its settings. Names have no fixed width, because
     # replicas differ only in the last characters of theirs.
     columns: list[tuple[str, str, Json]] = [
-        ("Value #A", "State", {"mappings": mappings(LOCK_STATES), "custom.cellOptions": filled, "custom.width": 215}),
-        ("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.minWidth": 150}),
-        ("namespace", "Namespace", {**text, "custom.minWidth": 120}),
-        ("holder", "Holder", {**text, "custom.minWidth": 300, "custom.wrapText": True, "custom.inspect": True}),
+        ("Value #A", "State", {"mappings": mappings(LOCK_STATES), "custom.cellOptions": filled, "custom.width": 205}),
+        ("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.minWidth": 140}),
+        ("namespace", "Namespace", {**text, "custom.minWidth": 110}),
+        ("holder", "Holder", {**text, "custom.minWidth": 240, "custom.wrapText": True, "custom.inspect": True}),
         ("Value #C", "Backend", {"mappings": mappings(BACKEND_STATES), "noValue": "Unknown",
-                                 "custom.cellOptions": {"type": "color-text"}, "custom.width": 175}),
-        ("Value #D", "Leader since", {**number, "unit": "dateTimeFromNow", "custom.width": 135}),
+                                 "custom.cellOptions": {"type": "color-text"}, "custom.width": 170}),
+        ("Value #D", "Leader since", {**number, "unit": "dateTimeFromNow", "custom.width": 150}),
         ("Value #E", "Extend latency", {**number, "unit": "s", "decimals": 1, "custom.width": 120}),
         ("Value #F", "Elections (1 h)", {**number, "custom.width": 115}),
         ("Value #G", "Replicas", {**number, "custom.width": 80}),
@@ -84,7 +89,8 @@ def table() -> Visual:
     return visualize(
         Panel(6, "Locks, worst first", 24, 10, "A lock stays listed for a day after its last replica is gone. Of two "
               "leaders, the later one is named. Extend latency is the average of five minutes."),
-        "table", queries, {**thresholds(UNKNOWN), "unit": "none", "custom": {"filterable": True, "minWidth": 90}},
+        "table", queries,
+        {**thresholds(UNKNOWN), "unit": "none", "custom": {"align": "left", "filterable": True, "minWidth": 90}},
         {"cellHeight": "sm", "sortBy": [{"displayName": name, "desc": True} for name in ("State", "Backend")]},
         overrides=[override(heading, settings) for _, heading, settings in columns],
         transformations=[{"id": "merge", "options": {}}, {"id": "organize", "options": organize}],
@@ -96,14 +102,13 @@ def history() -> list[Visual]:
     elected = growth(ALL.lock("transitions_total", 'event="elected"'))
     down = ALL.of_lock(f"min_over_time({ALL.replica('node_up')}[$__interval])", "$__interval")
     return [
-        timeline(Panel(8, "Locks without exactly one leader", 24, 8, "The worst state of each lock in each step. A row "
-                       "is blank while its lock has one leader."),
-                 {LOCK_LEGEND: f"({worst_lock_state(ALL)}) != {LEADER.code}"}, LOCK_STATES, empty="None reported"),
+        timeline(Panel(8, "Locks without exactly one leader", 24, 10, "The worst state of each lock in each step. A "
+                       "row is blank while its lock has one leader."),
+                 by_path(f"({worst_lock_state(ALL)}) != {LEADER.code}"), LOCK_STATES, empty="None reported"),
         bars(Panel(9, "Elections", 12, 8, "The ten locks with the most elections in each step."),
-             {LOCK_LEGEND: f"topk(10, {elections(f'changes({token}[$__interval:15s])', elected)} > 0)"}, HEALTHY),
+             by_path(f"topk(10, {elections(f'changes({token}[$__interval:15s])', elected)} > 0)"), HEALTHY),
         bars(Panel(10, "Backend outages", 12, 8, "The number of replicas that cannot reach a Redis node or a Lease."),
-             {"{{cluster}} {{namespace}} {{node}}": total("cluster, namespace, node", f"1 - ({down})") + " > 0"},
-             WARNING),
+             by_path(total("cluster, namespace, node", f"1 - ({down})") + " > 0", "node"), WARNING),
     ]
 
 

@@ -112,12 +112,11 @@ def bars(panel: Panel, queries: Queries, colour: str, *, unit: str = "short", ov
                      maxDataPoints=150)
 
 
-def timeline(panel: Panel, queries: Queries, states: Iterable[State], *, empty: str = "Not reported",
-             interval: str = "15s") -> Visual:
+def timeline(panel: Panel, queries: Queries, states: Iterable[State], *, empty: str = "Not reported") -> Visual:
     custom = {"fillOpacity": 80, "lineWidth": 0, "spanNulls": False}
     config = {"color": fixed(UNKNOWN), "unit": "none", "noValue": empty, "mappings": mappings(states), "custom": custom}
     options = {"alignValue": "center", "legend": LEGEND, "mergeValues": True, "rowHeight": 0.8, "showValue": "auto"}
-    return visualize(panel, "state-timeline", queries, config, options, interval=interval)
+    return visualize(panel, "state-timeline", queries, config, options, interval="15s")
 
 
 def arrange(panels: Sequence[Visual], top: int) -> tuple[list[Json], int]:

@@ -14,7 +14,8 @@ PODS = Scope((*ALL.targets, 'pod=~"$pod"'), ALL.locks)
 
 STEP, RATE = "$__interval", "$__rate_interval"
 FAILED = 'outcome!="ok"'
-PERCENTILE = "purple"
+# The colour of series that are neither good nor bad, and must differ from the blue ones.
+NEUTRAL = "purple"
 LIMIT: Json = {"color": fixed(FAILURE), "custom.lineStyle": {"fill": "dash", "dash": [8, 8]}}
 # Replicas before 0.4.0 do not export their timeout.
 TIMEOUT = {"request timeout": f"max({ALL.lock('node_timeout_seconds')}) "
@@ -35,8 +36,8 @@ def mean_per_bar(histogram: str) -> str:
     return f"{sums} / ({counts} > 0)"
 
 
-def within_step(function: str, gauge: str, *matchers: str) -> str:
-    return PODS.of_lock(f"{function}_over_time({PODS.replica(gauge, *matchers)}[{STEP}])", STEP)
+def peak(gauge: str) -> str:
+    return PODS.of_lock(f"max_over_time({PODS.replica(gauge)}[{STEP}])", STEP)
 
 
 def lock_holder() -> str:
@@ -79,8 +80,9 @@ def current_state() -> list[Visual]:
 
 def history() -> list[Visual]:
     standby, leader = State(10, "Standby", "super-light-blue"), State(11, "Leader", HEALTHY)
-    nodes = [State(0, "Unavailable", FAILURE), State(1, "Available", HEALTHY), State(2, "In quarantine", WARNING)]
-    up, quarantined = within_step("min", "node_up"), within_step("max", "node_quarantined")
+    nodes = [State(0, "Available", HEALTHY), State(1, "In quarantine", WARNING), State(2, "Unavailable", FAILURE)]
+    node_state = f"(2 * (1 - {PODS.replica('node_up')}) > 0 or {PODS.replica('node_quarantined')})"
+    worst_node_state = f"max by (node) ({node_state} and on ({TARGET}) {PODS.lock('is_leader')})"
     points = {"color": fixed(WARNING), "custom.showPoints": "always", "custom.pointSize": 7}
     return [
         timeline(Panel(9, "Lock holder history", 12, 8, "The first row is the worst state of the lock in each step. "
@@ -93,11 +95,11 @@ def history() -> list[Visual]:
               {**extend_latency(PODS, RATE),
                "failed extends": mean_rate(PODS, "lock", "extend_duration_seconds", RATE, FAILED), **TIMEOUT},
               unit="s", empty=NO_EXTENDS, logarithmic=True,
-              overrides=[override("average", {"color": fixed(HEALTHY)}), override("p99", {"color": fixed(PERCENTILE)}),
+              overrides=[override("average", {"color": fixed(HEALTHY)}), override("p99", {"color": fixed(NEUTRAL)}),
                          override("failed extends", points), override("request timeout", LIMIT)]),
         timeline(Panel(21, "Backend health history", 24, 5, "The worst state that any replica reported in each step, "
                        "for each Redis node or the Lease."),
-                 {"{{node}}": f"min by (node) ({up}) * (1 + max by (node) ({quarantined}))"}, nodes, interval="1m"),
+                 {"{{node}}": f"max_over_time({worst_node_state}[{STEP}:15s])"}, nodes),
     ]
 
 
@@ -120,10 +122,11 @@ def leadership() -> list[Visual]:
                    "next scrape reports none."),
              {"{{reason}}": events("reason", "stepdowns_total")}, WARNING,
              overrides=[override("/^(shutdown|resign)$/", {"color": shades(HEALTHY)})]),
-        bars(Panel(11, "Acquire attempts by outcome", 12, 7, "Completed attempts to acquire the lock. The normal "
-                   "outcomes of an election are blue."),
+        bars(Panel(11, "Acquire attempts by outcome", 12, 7, "Completed attempts to acquire the lock. Purple outcomes "
+                   "are normal for the replicas that lose an election."),
              {"{{outcome}}": events("outcome", "acquire_attempts_total")}, WARNING,
-             overrides=[override("/^(won|held|split|cancelled)$/", {"color": shades(HEALTHY)})]),
+             overrides=[override("won", {"color": fixed(HEALTHY)}),
+                        override("/^(held|split|cancelled)$/", {"color": shades(NEUTRAL)})]),
         bars(Panel(12, "Time without a leader (at least)", 12, 7, "A lower bound of the gap before each election, as "
                    "the new leader measured it. A bar with several elections shows their average."),
              {"at least": mean_per_bar("failover_gap_seconds")}, WARNING, unit="s"),
@@ -150,7 +153,7 @@ def extends() -> list[Visual]:
               overrides=[override("late extends", {"color": fixed(WARNING)})]),
         lines(Panel(18, "Event loop lag", 8, 8, "The maximum within one to two minutes. More than a few milliseconds "
                     "means that the replica gets too little CPU."),
-              {"{{replica}}": per_replica("max", within_step("max", "event_loop_lag_seconds"))},
+              {"{{replica}}": per_replica("max", peak("event_loop_lag_seconds"))},
               unit="s", min=0, interval="1m"),
     ]
 
@@ -164,7 +167,7 @@ def backend() -> list[Visual]:
                     "server. Requests that time out count as errors instead. The scale is logarithmic."),
               {"{{node}} average": mean("node", sums, counts), "{{node}} p99": quantile("node", buckets), **TIMEOUT},
               unit="s", empty=NO_EXTENDS, logarithmic=True,
-              overrides=[override("/ p99$/", {"color": shades(PERCENTILE)}), override("request timeout", LIMIT)]),
+              overrides=[override("/ p99$/", {"color": shades(NEUTRAL)}), override("request timeout", LIMIT)]),
         bars(Panel(23, "Errors by kind", 14, 8, "Failed requests to each Redis node or the Lease."),
              {"{{node}} {{kind}}": replica_events("node, kind", "node_errors_total")}, WARNING),
         visualize(Panel(22, "Errors in the time range", 10, 8, "Failed requests to each Redis node or the Lease, "
@@ -193,7 +196,7 @@ def redis_nodes() -> list[Visual]:
                "required": f"max({PODS.lock('quorum_required')} {on_redis})"},
               unit="none", min=0, decimals=0, interval="1m", empty=REDIS_ONLY, overrides=[override("required", LIMIT)]),
         bars(Panel(26, "Unsafe eviction policy", 8, 7, "Redis nodes whose memory limit and policy may evict the lock."),
-             {"{{node}}": f"max by (node) ({within_step('max', 'node_eviction_policy_bad')}) > 0"}, WARNING),
+             {"{{node}}": f"max by (node) ({peak('node_eviction_policy_bad')}) > 0"}, WARNING),
         lines(Panel(24, "Clock offset", 12, 7, "The offset of each Redis node's clock from the median."),
               {"{{node}}": per_node("node_clock_offset_seconds")}, unit="s"),
         lines(Panel(25, "Clock drift", 12, 7, "The drift of each Redis node's clock against the replica's host. "
@@ -207,7 +210,7 @@ def publishing() -> list[Visual]:
         bars(Panel(28, "Publish errors", 12, 7, "Failed requests to publish the role in Kubernetes."),
              {"{{target}} {{code}}": replica_events("target, code", "publish_errors_total")}, WARNING),
         bars(Panel(29, "Pending updates", 12, 7, "Scrapes that found the published state out of date."),
-             {"{{pod}} {{target}}": f"max by (pod, target) ({within_step('max', 'publish_pending')}) > 0"}, WARNING),
+             {"{{pod}} {{target}}": f"max by (pod, target) ({peak('publish_pending')}) > 0"}, WARNING),
     ]
 
 

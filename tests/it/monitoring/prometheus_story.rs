@@ -231,7 +231,7 @@ fn check_events(overview: &Json, fleet: &Json, [before, during, after]: &[Snapsh
     let (_, _, drawn) = points(panel(overview, "Time without a leader (at least)")).last().unwrap();
     assert!((drawn - gap).abs() < 0.001, "{gap} s are drawn as {drawn} s");
 
-    let down = points(panel(overview, "Backend health history")).filter(|(_, _, state)| *state == 0.0);
+    let down = points(panel(overview, "Backend health history")).filter(|(_, _, state)| *state == 2.0);
     assert_eq!(down.map(|(labels, ..)| labels.to_string()).collect::<BTreeSet<_>>().len(), 2, "down hides quarantine");
     assert_eq!(total(overview, "Proxy requests by outcome"), 2.0);
     for title in ["Unsafe eviction policy", "Publish errors", "Pending updates", "Proxy hold time", "Proxy connections"]
@@ -278,6 +278,9 @@ fn check_released_replica(board: &Json, prometheus: &Prometheus) {
     {
         let has_data = |panel| points(panel).any(|(_, at, _)| at == end as f64);
         assert_eq!(has_data(released), has_data(current), "{}", current["title"]);
+    }
+    for board in [&current, &released] {
+        assert!(last_value(panel(board, "Extend latency"), "p99", end).is_some());
     }
     let timeout = |board| last_value(panel(board, "Extend latency history"), "request timeout", end);
     assert_eq!(timeout(&current), Some(1.0));
