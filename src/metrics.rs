@@ -111,6 +111,11 @@ impl Metrics {
         self.0.counts.higher_priorities.with_label_values(&[self.0.lock.as_str()]).set(f64::from(rank));
     }
 
+    /// Sets the timeout of a request to the backend.
+    pub fn set_node_timeout(&self, timeout: Duration) {
+        self.0.counts.node_timeout.with_label_values(&[self.0.lock.as_str()]).set(timeout.as_secs_f64());
+    }
+
     /// Sets the number of lines that the log has dropped.
     pub fn set_dropped_lines(&self, lines: u64) {
         let dropped = self.0.counts.log_lines_dropped.with_label_values(NO_LABELS);
@@ -138,7 +143,7 @@ impl Metrics {
         for family in gauges.registry.gather() {
             families.insert(families.partition_point(|other| other.name() < family.name()), family);
         }
-        series::drop_rare_buckets(&mut families, leadership.is_leading(now));
+        series::drop_rare_buckets(&mut families);
         // Encoding fails only for an inconsistent family. A scrape must not crash the leader over that.
         TextEncoder::new().encode_to_string(&families).unwrap_or_else(|error| format!("# {error}\n"))
     }
@@ -289,6 +294,8 @@ struct Counts {
     log_lines_dropped: IntCounterVec,
     /// Set once.
     higher_priorities: GaugeVec,
+    /// Set once.
+    node_timeout: GaugeVec,
     /// Set by the publishers, because it does not depend on time.
     publish_pending: GaugeVec,
 }
@@ -312,28 +319,29 @@ impl Counts {
             log_lines_dropped: counter(registry, definition::LOG_LINES_DROPPED)?,
             publish_errors: counter(registry, definition::PUBLISH_ERRORS)?,
             higher_priorities: gauge(registry, definition::HIGHER_PRIORITIES)?,
+            node_timeout: gauge(registry, definition::NODE_TIMEOUT)?,
             publish_pending: gauge(registry, definition::PUBLISH_PENDING)?,
         })
     }
 
-    /// Creates every counter, so that the first event is an increase from 0 instead of a new series. Histograms have
-    /// many series each, so only those whose first observation matters are created in advance.
+    /// Creates every counter and histogram, because `rate` and `increase` do not see the event that creates a series.
     fn start_at_zero(&self, lock: &str, nodes: &[String]) {
         for event in Transition::ALL {
             self.transitions.with_label_values(&[lock, event.as_str()]);
         }
         self.higher_priorities.with_label_values(&[lock]);
+        self.node_timeout.with_label_values(&[lock]);
         for reason in StepDown::ALL {
             self.stepdowns.with_label_values(&[lock, reason.as_str()]);
         }
         for outcome in AcquireOutcome::ALL {
             self.acquire_attempts.with_label_values(&[lock, outcome.as_str()]);
+            self.acquire_duration.with_label_values(&[lock, outcome.as_str()]);
         }
-        self.acquire_duration.with_label_values(&[lock, AcquireOutcome::Won.as_str()]);
         for outcome in ExtendOutcome::ALL {
             self.extend_attempts.with_label_values(&[lock, outcome.as_str()]);
+            self.extend_duration.with_label_values(&[lock, outcome.as_str()]);
         }
-        self.extend_duration.with_label_values(&[lock, ExtendOutcome::Ok.as_str()]);
         for outcome in ReleaseOutcome::ALL {
             self.release_attempts.with_label_values(&[lock, outcome.as_str()]);
         }
@@ -345,7 +353,7 @@ impl Counts {
         self.failover_gap.with_label_values(&[lock]);
         self.leadership_file_errors.with_label_values(&[lock]);
         for node in nodes {
-            for op in [Op::Check, Op::Extend] {
+            for op in Op::ALL {
                 self.node_command.with_label_values(&[node.as_str(), op.as_str()]);
             }
             for kind in Kind::ALL {
@@ -393,6 +401,9 @@ impl Gauges {
         };
         if let Some(holder) = holder {
             self.set(definition::HOLDER_INFO, &[lock[0], holder], 1.0);
+        }
+        if let Some(name) = leadership.foreign_holder(now) {
+            self.set(definition::FOREIGN_HOLDER_INFO, &[lock[0], name], 1.0);
         }
         let token = belief.map(|belief| belief.token).or_else(|| other.and_then(|other| other.token));
         // Exact: a token is below 2^53.

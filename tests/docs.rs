@@ -16,8 +16,8 @@ use redleader::metrics::publishing::{Code, Target};
 use redleader::metrics::{DEFINITIONS, Metrics};
 use redleader::output::exit::ExitCode;
 use redleader_core::event::{AcquireOutcome, ExtendOutcome, ReleaseOutcome, StepDown};
-use redleader_core::leadership::{Belief, Leadership, NodeView, State, Vote};
-use redleader_core::name::Replica;
+use redleader_core::leadership::{Belief, Holder, Leadership, NodeView, State, Vote};
+use redleader_core::name::{Owner, Replica};
 use redleader_core::reply::{Kind, Op};
 use redleader_core::timing::{Timing, TimingConfig};
 
@@ -411,13 +411,16 @@ fn cells(row: &str) -> Vec<String> {
     row.split('|').map(|cell| cell.trim().trim_matches('`').to_owned()).collect()
 }
 
-/// Returns the type of every metric in a leader's `/metrics`.
+/// Returns the type of every metric in `/metrics` of a leader, and of a standby behind another elector.
 fn types() -> BTreeMap<String, String> {
     let (replica, leadership, now) = leader();
     let metrics = Metrics::new(&replica, &["a:6379".to_owned()]).unwrap();
     metrics.publisher(Target::Label).pending(false);
     metrics.proxy().unwrap();
-    let text = metrics.render(&leadership, now, now);
+    let holder = Some(Holder { owner: Owner::found("client-go"), token: None, until: now + Duration::from_secs(1) });
+    let nodes = vec![NodeView { name: "lease default/job".to_owned(), ..leadership.nodes[0].clone() }];
+    let standby = Leadership { belief: None, holder, nodes, ..leadership.clone() };
+    let text = metrics.render(&leadership, now, now) + &metrics.render(&standby, now, now);
     let types = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
     types.map(|(name, kind)| (name.to_owned(), kind.to_owned())).collect()
 }

@@ -112,6 +112,7 @@ fn create_election(config: &Config, replica: &Replica, programs: &Programs) -> R
     let Config { target, app_ready, rank, .. } = config;
     let metrics = Metrics::new(replica, &target.names())?;
     metrics.set_rank(*rank);
+    metrics.set_node_timeout(target.timing.node_timeout());
     let rules = ElectionConfig {
         timing: target.timing.clone(),
         guarded: programs.is_any() || config.proxy.is_some(),

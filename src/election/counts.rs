@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::LazyLock;
 
 use redleader_core::name::Replica;
+use redleader_core::timing::Timing;
 
 use crate::driver::observer::Observer;
 
@@ -18,10 +19,11 @@ pub(super) struct ElectorMetrics(crate::metrics::Metrics);
 
 #[cfg(feature = "metrics")]
 impl ElectorMetrics {
-    pub(super) fn new(replica: &Replica, names: &[String], rank: u8) -> Result<Self, MetricsError> {
+    pub(super) fn new(replica: &Replica, names: &[String], rank: u8, timing: &Timing) -> Result<Self, MetricsError> {
         let metrics = crate::metrics::Metrics::new(replica, names);
         let metrics = metrics.map_err(|err| MetricsError(err.to_string()))?;
         metrics.set_rank(rank);
+        metrics.set_node_timeout(timing.node_timeout());
         Ok(Self(metrics))
     }
 
@@ -40,7 +42,7 @@ pub(super) struct ElectorMetrics;
 #[cfg(not(feature = "metrics"))]
 impl ElectorMetrics {
     #[expect(clippy::unnecessary_wraps, reason = "same signature as with the `metrics` feature")]
-    pub(super) fn new(_: &Replica, _: &[String], _: u8) -> Result<Self, MetricsError> {
+    pub(super) fn new(_: &Replica, _: &[String], _: u8, _: &Timing) -> Result<Self, MetricsError> {
         Ok(Self)
     }
 

@@ -90,7 +90,7 @@ impl ElectorBuilder {
         let (backend, timing) = Backend::new(&self.lock, self.nodes, self.timing)?;
         let replica = Replica { lock, identity: identity.clone() };
         let rank = self.priority.rank();
-        let counts = ElectorMetrics::new(&replica, &backend.names(), rank).map_err(ElectorError::Metrics)?;
+        let counts = ElectorMetrics::new(&replica, &backend.names(), rank, &timing).map_err(ElectorError::Metrics)?;
         let release_limit = timing.node_timeout() * 2;
         let config = ElectionConfig {
             timing,

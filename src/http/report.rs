@@ -48,7 +48,7 @@ impl Reporter {
     }
 }
 
-/// A report. Every field is always present, and none contains an owner value or a URL.
+/// A report. Every field is always present, and none contains a Redis key's value or a URL.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
@@ -69,6 +69,8 @@ pub struct Report {
     pub holder: Option<String>,
     /// The kind of holder, or `None` if there is no holder.
     pub holder_kind: Option<HolderKind>,
+    /// The name of the holder, if another elector holds the Lease.
+    pub foreign_holder: Option<String>,
     /// The replica's fencing token while it leads, and otherwise the holder's token if known.
     pub token: Option<Token>,
     /// The wall-clock time at which the replica's leadership began, or `None` if it does not lead.
@@ -170,6 +172,7 @@ impl Report {
             reason: leadership.reason(now),
             holder,
             holder_kind,
+            foreign_holder: leadership.foreign_holder(now).map(str::to_owned),
             token: ours.map(|belief| belief.token).or_else(|| other.and_then(|other| other.token)),
             since: ours.map(|belief| stamp(belief.since, now)),
             valid_for_ms: millis(leadership.valid_for(now)),

@@ -241,8 +241,9 @@ async fn each_path_answers_in_each_state() {
 
 #[tokio::test]
 async fn the_report_always_has_every_field() {
-    const FIELDS: [&str; 16] = [
+    const FIELDS: [&str; 17] = [
         "bootId",
+        "foreignHolder",
         "holder",
         "holderKind",
         "identity",

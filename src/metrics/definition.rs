@@ -32,6 +32,8 @@ definitions! {
         "The state of this replica: 1 for its present state, 0 for the others."
     HOLDER_INFO "redleader_holder_info" ["lock", "holder"]
         "The holder of the lock as far as this replica knows; foreign for a holder that is not redleader."
+    FOREIGN_HOLDER_INFO "redleader_foreign_holder_info" ["lock", "holder"]
+        "The name of another elector that holds the Lease; absent otherwise."
     FENCING_TOKEN "redleader_fencing_token" ["lock"]
         "The fencing token of this replica while it leads, else of the holder if it is known."
     LEASE_EXPIRY "redleader_lease_expiry_timestamp_seconds" ["lock"]
@@ -62,6 +64,8 @@ definitions! {
         "Time without a known leader before this replica was elected."
     NODE_COMMAND "redleader_node_command_duration_seconds" ["node", "op"]
         "Request latency of a Redis node, by operation."
+    NODE_TIMEOUT "redleader_node_timeout_seconds" ["lock"]
+        "Timeout of a request to a Redis node or to the API server."
     NODE_UP "redleader_node_up" ["node"]
         "1 if the Redis node answered the last request."
     NODE_QUARANTINED "redleader_node_quarantined" ["node"]

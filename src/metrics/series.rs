@@ -6,20 +6,14 @@ use super::definition;
 use redleader_core::event::AcquireOutcome;
 use redleader_core::reply::Op;
 
-/// Keeps buckets only for the replica's periodic node command and for successful attempts. Other commands and attempts
-/// are rare, and keep only their count and sum.
-///
-/// The periodic command is the extend for a leader and the lock check for a standby. The histogram of the other role's
-/// command is omitted.
-pub(super) fn drop_rare_buckets(families: &mut [MetricFamily], is_leading: bool) {
-    let (regular, idle) = if is_leading { (Op::Extend, Op::Check) } else { (Op::Check, Op::Extend) };
+/// Keeps buckets only for the periodic node commands and for successful attempts. Other commands and attempts are rare,
+/// and keep only their count and sum.
+pub(super) fn drop_rare_buckets(families: &mut [MetricFamily]) {
     for family in families {
-        let name = family.name().to_owned();
-        let with_buckets = if name == definition::NODE_COMMAND.name {
-            family.mut_metric().retain(|metric| !has_label(metric, idle.as_str()));
-            regular.as_str()
-        } else if name == definition::ACQUIRE_DURATION.name {
-            AcquireOutcome::Won.as_str()
+        let with_buckets: &[&str] = if family.name() == definition::NODE_COMMAND.name {
+            &[Op::Extend.as_str(), Op::Check.as_str()]
+        } else if family.name() == definition::ACQUIRE_DURATION.name {
+            &[AcquireOutcome::Won.as_str()]
         } else {
             continue;
         };
@@ -31,6 +25,6 @@ pub(super) fn drop_rare_buckets(families: &mut [MetricFamily], is_leading: bool)
     }
 }
 
-fn has_label(metric: &Metric, value: &str) -> bool {
-    metric.get_label().iter().any(|label| matches!(label.name(), "op" | "outcome") && label.value() == value)
+fn has_label(metric: &Metric, values: &[&str]) -> bool {
+    metric.get_label().iter().any(|label| matches!(label.name(), "op" | "outcome") && values.contains(&label.value()))
 }

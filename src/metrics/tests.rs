@@ -24,6 +24,13 @@ fn leading(now: Moment) -> Leadership {
     Leadership { phase: State::Leader, belief: Some(belief), ..standby() }
 }
 
+const LEASE: &str = "lease default/job";
+
+fn held_by(owner: &str, node: &str, now: Moment) -> Leadership {
+    let holder = Some(Holder { owner: Owner::found(owner), token: None, until: now + SECOND });
+    Leadership { holder, nodes: vec![NodeView { name: node.to_owned(), ..standby().nodes[0].clone() }], ..standby() }
+}
+
 fn metrics() -> Metrics {
     let nodes = ["a:1", "b:1", "c:1"].map(str::to_owned);
     Metrics::new(&Replica::parse("job", "pod-1").unwrap(), &nodes).unwrap()
@@ -47,7 +54,7 @@ fn the_served_metrics_match_the_definitions() {
     leadership.nodes[0].clock_rate_ppm = Some(1);
     metrics.publisher(Target::Label).pending(false);
     metrics.proxy().unwrap();
-    let text = metrics.render(&leadership, now, now);
+    let text = metrics.render(&leadership, now, now) + &metrics.render(&held_by("client-go", LEASE, now), now, now);
     let served: BTreeSet<&str> = text
         .lines()
         .filter_map(|line| line.strip_prefix("# TYPE "))
@@ -125,8 +132,44 @@ fn counters_start_at_zero_and_count_events() {
     ] {
         assert_eq!(after.get(series), Some(&value), "{series}");
     }
-    let counters = |samples: &BTreeMap<String, f64>| samples.keys().filter(|name| name.contains("_total")).count();
-    assert_eq!(counters(&first), counters(&after), "all counters exist from the start");
+}
+
+#[test]
+fn no_event_creates_a_series() {
+    let (metrics, now, took) = (metrics(), clock::now(), SECOND);
+    let names = || samples(&metrics.render(&standby(), now, now)).into_keys().collect::<Vec<_>>();
+    let first = names();
+    for outcome in AcquireOutcome::ALL {
+        metrics.event(&Event::Acquire { outcome, took });
+    }
+    for outcome in ExtendOutcome::ALL {
+        metrics.event(&Event::Extend { outcome, took, margin_left: Some(0) });
+    }
+    for outcome in ReleaseOutcome::ALL {
+        metrics.event(&Event::Release { outcome, took });
+    }
+    for reason in StepDown::ALL {
+        metrics.event(&Event::SteppedDown { token: 1, reason, at: now });
+    }
+    for op in Op::ALL {
+        metrics.node_answered(0, op, took);
+    }
+    assert_eq!(names(), first);
+}
+
+#[test]
+fn another_elector_is_named_on_a_lease_but_not_on_redis_nodes() {
+    let (metrics, now) = (metrics(), clock::now());
+    let named = |owner: &str, node| {
+        let shown = samples(&metrics.render(&held_by(owner, node, now), now, now));
+        assert_eq!(shown[r#"redleader_holder_info{holder="foreign",lock="job"}"#], 1.0);
+        shown.into_keys().find(|series| series.starts_with("redleader_foreign_holder_info"))
+    };
+    let series = |label: &str| Some(format!(r#"redleader_foreign_holder_info{{holder="{label}",lock="job"}}"#));
+    assert_eq!(named("manager-0_1f2e", LEASE), series("manager-0_1f2e"));
+    assert_eq!(named("a\"}\nb", LEASE), series(r#"a\"}\nb"#));
+    assert_eq!(named(&"é".repeat(10_000), LEASE), series(&"é".repeat(126)));
+    assert_eq!(named("secret", "a:1"), None);
 }
 
 // Gauges must not keep their last value after the leadership is lost.
@@ -263,7 +306,7 @@ fn the_number_of_series_depends_only_on_the_number_of_nodes() {
 }
 
 #[test]
-fn only_the_periodic_command_has_histogram_buckets() {
+fn only_the_periodic_commands_have_histogram_buckets() {
     let (metrics, now) = (metrics(), clock::now());
     for op in Op::ALL {
         metrics.node_answered(0, op, Duration::from_millis(2));
@@ -281,6 +324,6 @@ fn only_the_periodic_command_has_histogram_buckets() {
     };
     let all = COMMAND_DURATIONS.len() + 1;
     // Connect, lock check, acquire, extend, release.
-    assert_eq!(buckets(&standby()), [1, all, 1, 0, 1]);
-    assert_eq!(buckets(&leading(now)), [1, 0, 1, all, 1]);
+    assert_eq!(buckets(&standby()), [1, all, 1, all, 1]);
+    assert_eq!(buckets(&leading(now)), [1, all, 1, all, 1]);
 }

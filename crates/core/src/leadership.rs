@@ -347,6 +347,16 @@ impl Leadership {
         self.holder.as_ref().filter(|holder| now < holder.until)
     }
 
+    /// Returns the name of another elector that holds the Lease, cut to the length of a pod name. On Redis nodes there
+    /// is no name, because another program's value is the secret that releases its lock.
+    #[must_use]
+    pub fn foreign_holder(&self, now: Moment) -> Option<&str> {
+        const MAX_BYTES: usize = 253;
+        let owner = &self.holder(now).filter(|_| !self.is_leading(now))?.owner;
+        let name = (owner.identity().is_none() && self.backend() == BackendKind::Lease).then(|| owner.as_str())?;
+        name.get(..name.floor_char_boundary(MAX_BYTES))
+    }
+
     /// Returns the number of nodes that answered their last request.
     #[must_use]
     pub fn reachable(&self) -> usize {

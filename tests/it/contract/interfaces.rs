@@ -228,7 +228,7 @@ fn flags_env_vars_and_defaults_match_the_contract() {
 }
 
 /// The name, labels and type of every metric that redleader defines.
-const METRICS: [(&str, &[&str], &str); 40] = [
+const METRICS: [(&str, &[&str], &str); 41] = [
     ("leader_election_master_status", &["name"], "gauge"),
     ("redleader_acquire_attempts_total", &["lock", "outcome"], "counter"),
     ("redleader_acquire_duration_seconds", &["lock", "outcome"], "histogram"),
@@ -255,6 +255,7 @@ const METRICS: [(&str, &[&str], &str); 40] = [
     ("redleader_node_errors_total", &["node", "kind"], "counter"),
     ("redleader_node_eviction_policy_bad", &["node"], "gauge"),
     ("redleader_node_quarantined", &["node"], "gauge"),
+    ("redleader_node_timeout_seconds", &["lock"], "gauge"),
     ("redleader_node_up", &["node"], "gauge"),
     ("redleader_quarantine_seconds", &["lock"], "gauge"),
     ("redleader_quorum_reachable", &["lock"], "gauge"),
@@ -293,7 +294,7 @@ const LABEL_VALUES: [(&str, &str, &str); 10] = [
     ("redleader_release_attempts_total", "outcome", "ok partial failed"),
     ("redleader_former_locks_total", "outcome", "moved released left"),
     ("redleader_node_errors_total", "kind", KINDS),
-    ("redleader_node_command_duration_seconds_count", "op", "connect acquire extend"),
+    ("redleader_node_command_duration_seconds_count", "op", "connect look acquire extend release"),
     ("redleader_holder_info", "holder", "a"),
 ];
 
@@ -307,7 +308,7 @@ const BUCKETS: [(&str, &str); 5] = [
 
 /// The limit is sized for a fleet of a hundred locks with three replicas each.
 #[test]
-fn a_replica_with_three_nodes_has_at_most_300_series() {
+fn a_replica_with_three_nodes_has_at_most_400_series() {
     let servers = Servers::start(3);
     let replica = ReplicaOptions::new("job", "a", &servers.urls())
         .args(["--ttl", "1s", "--node-timeout", "200ms", "--app-ready", "file:/"])
@@ -324,7 +325,7 @@ fn a_replica_with_three_nodes_has_at_most_300_series() {
     extends(6.0);
     let metrics = replica.metrics();
     figure("series after a handover", &metrics.len().to_string());
-    assert!((100..=300).contains(&metrics.len()), "{metrics:#?}");
+    assert!((100..=400).contains(&metrics.len()), "{metrics:#?}");
 }
 
 /// Parses a sample into its name and labels.
@@ -387,8 +388,8 @@ fn metrics_labels_and_label_values_match_the_contract() {
     assert_eq!(replica.metric("stepdowns_total", &[]).to_string(), "0");
 }
 
-const REPORT: &str = "schema lock identity state leading reason holder holderKind token since validForMs \
-                      validUntilBootMs bootId quarantineMs quorum nodes";
+const REPORT: &str = "schema lock identity state leading reason holder holderKind foreignHolder token since \
+                      validForMs validUntilBootMs bootId quarantineMs quorum nodes";
 const REPORT_NODE: &str = "node up vote leaseMs quarantineMs latencyMs error";
 const STATUS: &str = "schema lock holder holderKind token since quorum nodes replica";
 

@@ -284,7 +284,9 @@ impl Core {
         // A reserved lock has no holder.
         let holder = holder.filter(|holder| !holder.owner.is_reservation());
         if let Some(holder) = holder.as_ref().filter(|holder| self.shows_leadership(now, holder)) {
-            self.lock.last_led = Some(now.min(holder.until));
+            // A lock check can come seconds after the extend that it reveals. Another program's TTL is unknown.
+            let extended_at = holder.token.map_or(holder.until, |_| holder.until - self.timing().ttl());
+            self.lock.last_led = self.lock.last_led.max(Some(now.min(extended_at)));
         }
         let owner = |holder: &Option<Holder>| holder.as_ref().map(|holder| holder.owner.clone());
         if owner(&holder) != owner(&self.lock.holder) {

@@ -1056,7 +1056,8 @@ fn the_failover_gap_starts_at_the_last_known_leadership() {
     harness.sleep_until_check();
     let mut harness = harness.lead();
     let gap = gaps(&harness)[0].unwrap();
-    assert!(gap >= ms(90) && gap < ms(350), "the gap starts at the last sight of the rival: {gap:?}");
+    // The rival's key had 100 ms of 1 s left, so its last extend was 900 ms before the lock check.
+    assert!(gap >= ms(990) && gap < ms(1250), "the gap starts at the rival's last extend: {gap:?}");
     for _ in 0..40 {
         harness.sleep(ms(248));
         harness.all(Verdict::Extended);
