@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use clap::Parser as _;
+use redleader::backend::redis::replica_info::ReplicaInfo;
 use redleader::backend::redis::script;
 use redleader::backend::redis::url::NodeUrl;
 use redleader::backend::redis::url_list;
@@ -19,7 +20,7 @@ use redleader::clock::Moment;
 use redleader::commands;
 use redleader::config::{
     CompletionsConfig, Config, ConfigError, DemoConfig, DoctorConfig, DrainConfig, FenceConfig, FromArgs,
-    InstallConfig, LabelLeaderConfig, ReleaseLockConfig, ResignConfig, StatusConfig, WaitConfig,
+    InstallConfig, LabelLeaderConfig, ReleaseLockConfig, ReplicasConfig, ResignConfig, StatusConfig, WaitConfig,
 };
 use redleader::driver::watch::{Publisher, channel};
 use redleader::http::client::Method;
@@ -207,6 +208,13 @@ pub fn greeting(bytes: &[u8]) -> bool {
     true
 }
 
+/// Parses the first line of an answer to `replicas`. A valid line keeps its meaning when it is formatted again.
+pub fn replica_info(lines: &str) -> Option<ReplicaInfo> {
+    let replica = ReplicaInfo::parse(lines.split('\n').next()?)?;
+    assert_eq!(ReplicaInfo::parse(&replica.to_string()).as_ref(), Some(&replica));
+    Some(replica)
+}
+
 /// Parses an owner value, and returns its peer address. Only a value with a valid identity has one.
 pub fn owner(value: &str) -> Option<SocketAddr> {
     let owner = Owner::found(value);
@@ -229,6 +237,7 @@ pub fn config(words: Vec<OsString>) {
     let rejected = match &cli.command {
         Command::Run(args) => Config::from_args(args).err(),
         Command::Status(args) => StatusConfig::from_args(args).err(),
+        Command::Replicas(args) => ReplicasConfig::from_args(args).err(),
         Command::Doctor(args) => DoctorConfig::from_args(args).err(),
         Command::Wait(args) => WaitConfig::from_args(args).err(),
         Command::LabelLeader(args) => LabelLeaderConfig::from_args(args).err(),

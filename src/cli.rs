@@ -16,8 +16,8 @@ mod parse;
 
 pub use self::command::{
     Cli, Command, CompletionsArgs, DIE_WITH_PARENT, DemoArgs, DieWithParentArgs, DoctorArgs, DrainArgs, FenceArgs,
-    GUARD, GuardArgs, InstallArgs, LabelLeaderArgs, RELEASE_LOCK, ReleaseLockArgs, ResignArgs, RunArgs, StatusArgs,
-    WaitArgs,
+    GUARD, GuardArgs, InstallArgs, LabelLeaderArgs, RELEASE_LOCK, ReleaseLockArgs, ReplicasArgs, ResignArgs, RunArgs,
+    StatusArgs, WaitArgs,
 };
 pub use self::environment::Environment;
 pub use self::error::Stop;

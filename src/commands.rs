@@ -5,6 +5,7 @@
 
 pub mod run;
 pub mod status;
+pub mod replicas;
 pub mod wait;
 pub mod label_leader;
 pub mod doctor;

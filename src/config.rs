@@ -21,7 +21,7 @@ mod tests;
 
 pub use self::commands::{
     CompletionsConfig, DemoConfig, DoctorConfig, DrainConfig, FenceConfig, InstallConfig, LabelLeaderConfig,
-    ResignConfig, StatusConfig, WaitConfig,
+    ReplicasConfig, ResignConfig, StatusConfig, WaitConfig,
 };
 pub(crate) use self::endpoints::default_control;
 pub use self::error::ValueError;

@@ -12,6 +12,7 @@ pub mod work;
 pub mod watch;
 pub mod history;
 pub mod observer;
+mod description;
 mod log;
 mod flapping;
 mod repeated;

@@ -6,7 +6,7 @@ use std::io::Write as _;
 use redleader::cli::{self, Command};
 use redleader::commands::{
     CommandOutput, Stream, completions, demo, die_with_parent, doctor, drain, install, label_leader, release_lock,
-    resign, status, wait,
+    replicas, resign, status, wait,
 };
 use redleader::config::{Checked, Config, FenceConfig, FromArgs};
 use redleader::output::exit::ExitCode;
@@ -44,6 +44,7 @@ fn dispatch(command: Command) -> u8 {
             Err(error) => print(&error.lines(), Stream::Stderr, ExitCode::Refused),
         },
         Command::Status(args) => until_stopped(&*args, status::status),
+        Command::Replicas(args) => until_stopped(&*args, replicas::replicas),
         Command::Doctor(args) => until_stopped(&*args, doctor::doctor),
         Command::Wait(args) => until_stopped(&*args, wait::wait),
         Command::LabelLeader(args) => until_stopped(&args, label_leader::label_leader),

@@ -15,11 +15,11 @@ use crate::backend::lock::{LockId, Locks};
 pub use crate::backend::redis::node::ClientEvent;
 use crate::backend::redis::node::request::{Listen, Requester, Tag};
 use crate::backend::redis::node::{Node, NodeSettings, subscription};
+use crate::backend::redis::replica_info::Describe;
 use crate::backend::redis::script::Scripts;
 use crate::backend::redis::wakes::Wakes;
 use crate::clock::{self, BootTimer, Moment};
 use redleader_core::link::{LockIndex, Pending};
-use redleader_core::name::Identity;
 use redleader_core::reply::{AttemptId, NodeIndex, NodeRequest, Operation, Plain};
 
 /// Capacity to which the event queue shrinks after a burst.
@@ -68,13 +68,13 @@ impl Client {
 
     /// Adds a lock, with the timeouts in `nodes`. Must be called inside the runtime of the polling task.
     ///
-    /// If `wants_wakeups` is set, the client subscribes to the lock's releases, and answers roll calls with `identity`.
+    /// If `wants_wakeups` is set, the client subscribes to the lock's releases, and answers roll calls for `replica`.
     pub fn join(
         &mut self,
         scripts: Scripts,
         nodes: &[NodeSettings],
         wants_wakeups: bool,
-        identity: Option<Identity>,
+        replica: Option<Box<dyn Describe>>,
     ) -> LockId {
         let name = scripts.lock().filter(|_| wants_wakeups).cloned();
         let id = self.locks.add(scripts);
@@ -88,7 +88,7 @@ impl Client {
         if let Some(watch) = self.cas.as_mut().and_then(|cas| cas.join(id, wants_wakeups)) {
             self.subscriptions.spawn(watch);
         } else if let Some(name) = name {
-            self.wakes.add(&name, id, identity);
+            self.wakes.add(&name, id, replica);
             for Node { settings, reached, .. } in &self.nodes[self.subscriptions.len()..] {
                 self.subscriptions.spawn(subscription::run(settings.clone(), self.wakes.clone(), reached.subscribe()));
             }

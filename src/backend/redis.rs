@@ -6,6 +6,7 @@
 pub mod url;
 pub mod url_list;
 pub(super) mod plain;
+pub mod replica_info;
 pub mod script;
 pub mod error;
 pub(super) mod wakes;

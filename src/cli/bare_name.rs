@@ -6,7 +6,7 @@ use std::ffi::OsString;
 
 use crate::api_server::notation::is_object_name;
 
-const COMMANDS: [&str; 3] = ["status", "wait", "doctor"];
+const COMMANDS: [&str; 4] = ["status", "replicas", "wait", "doctor"];
 /// Words that are more likely a flag or a flag's value than a lock name.
 const AMBIGUOUS_WORDS: [&str; 12] =
     ["on", "off", "true", "false", "yes", "no", "leader", "quorum", "json", "text", "watch", "help"];

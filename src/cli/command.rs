@@ -42,6 +42,14 @@ pub enum Command {
     /// Exits with 0 if a leader holds a quorum and every Redis node is healthy, and with 1 otherwise.
     #[command(after_help = exit_codes(), override_usage = usage_with_lock("status"))]
     Status(Box<StatusArgs>),
+    /// List the replicas of a lock, with their role and the reason why any does not campaign.
+    ///
+    /// Asks the replicas through the Redis nodes, and stores nothing. Replicas of older versions are only counted. A
+    /// Lease has no such list, so the command prints the equivalent kubectl command instead.
+    ///
+    /// Exits with 0 if at least one Redis node could be asked, and with 1 otherwise.
+    #[command(after_help = exit_codes(), override_usage = usage_with_lock("replicas"))]
+    Replicas(Box<ReplicasArgs>),
     /// Diagnose problems with the Redis nodes and the configuration.
     ///
     /// Checks everything that the lock depends on, including permissions and clock drift, and reports the impact and
@@ -216,6 +224,18 @@ pub struct StatusArgs {
     /// Refresh every second until interrupted. JSON output has one line per refresh.
     #[arg(long)]
     pub watch: bool,
+}
+
+/// Arguments of `replicas`.
+#[derive(Args)]
+#[command(mut_args = hide_flags_of_run)]
+pub struct ReplicasArgs {
+    /// The lock, its backend and its timing.
+    #[command(flatten)]
+    pub target: TargetArgs,
+    /// The output format.
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 /// Arguments of `doctor`.

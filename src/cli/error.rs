@@ -81,7 +81,7 @@ fn hint(arguments: &[OsString], at: usize) -> String {
     let switch = subcommand.get_arguments().find(takes_equals).and_then(clap::Arg::get_long);
     let guess = match subcommand.get_name() {
         "run" => Some("if it is the program to run, put `--` before it"),
-        "status" | "doctor" => Some("if it is the lock's name, put --lock before it"),
+        "status" | "replicas" | "doctor" => Some("if it is the lock's name, put --lock before it"),
         "wait" => Some("it needs its flag: --lock, --for, --timeout or --workload"),
         "resign" => Some("resign acts on the local replica, and --to names its successor"),
         "drain" => Some("drain acts on the local replica, and --undo reverts it"),

@@ -163,7 +163,7 @@ pub struct PriorityArgs {
     /// Derive the priority from a list of zones, most preferred first. Conflicts with `--priority`.
     #[arg(long, value_name = "ZONE[,ZONE]", env = "REDLEADER_PREFER_ZONE", hide_env_values = true)]
     pub prefer_zone: Option<String>,
-    /// The zone that this replica runs in. Used with `--prefer-zone`.
+    /// The zone that this replica runs in. Used with `--prefer-zone`, and shown by `redleader replicas`.
     #[arg(long, value_name = "ZONE", env = "REDLEADER_ZONE", hide_env_values = true)]
     pub zone: Option<String>,
 }

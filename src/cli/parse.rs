@@ -87,6 +87,7 @@ fn read_other_variables(command: &mut Command, matches: &ArgMatches) {
             &mut args.target
         }
         Command::Wait(args) => &mut args.target,
+        Command::Replicas(args) => &mut args.target,
         Command::Demo(args) => {
             let is_set = |name| std::env::var_os(name).filter(|value| !value.is_empty());
             args.plain = is_set("NO_COLOR").is_some() || is_set("TERM").is_some_and(|terminal| terminal == "dumb");

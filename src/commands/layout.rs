@@ -37,6 +37,17 @@ pub(super) fn row(out: &mut Lines, mut name: &str, width: usize, rest: &str) {
     out.push(format_args!("{name:width$} {rest}"));
 }
 
+/// Adds a table whose columns are as wide as their longest cell, so that each row stays on one line for `grep`.
+pub(super) fn table<const N: usize>(out: &mut Lines, header: [&str; N], rows: impl Iterator<Item = [String; N]>) {
+    let rows: Vec<[String; N]> = std::iter::once(header.map(str::to_owned)).chain(rows).collect();
+    let widths: [usize; N] =
+        std::array::from_fn(|column| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0));
+    for row in &rows {
+        let cells: String = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}   ")).collect();
+        out.push(cells.trim_end());
+    }
+}
+
 /// Formats a count with its noun: `1 node`, `2 nodes`.
 pub(super) fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })

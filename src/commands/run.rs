@@ -121,8 +121,9 @@ fn create_election(config: &Config, replica: &Replica, programs: &Programs) -> R
         seed: random::number().map_err(|err| RunError::System("the election", err))?,
         explain: Kind::advice,
     };
-    let (election, watch, requests) =
+    let (mut election, watch, requests) =
         connect::new(target, replica.clone(), rules, Arc::new(metrics.clone())).map_err(RunError::Nodes)?;
+    election.set_zone(config.zone.as_deref());
     if let Some(proxy) = &config.proxy {
         election.advertise(proxy.peer_address);
     }

@@ -10,7 +10,7 @@ use crate::backend::redis::node::NodeSettings;
 use crate::backend::redis::url::NodeUrl;
 use crate::cli::{
     CompletionsArgs, DemoArgs, DoctorArgs, DrainArgs, Environment, FenceArgs, InstallArgs, LabelLeaderArgs, OutputArgs,
-    ResignArgs, StatusArgs, WaitArgs,
+    ReplicasArgs, ResignArgs, StatusArgs, WaitArgs,
 };
 use crate::config::endpoints::{control, required_control};
 use crate::config::error::ValueError;
@@ -45,6 +45,22 @@ impl FromArgs<StatusArgs> for StatusConfig {
         let control = control(&args.endpoints, None, errors);
         let output = output(&args.output, errors);
         Some(Self { target: target?, control, output: output?, watch: args.watch })
+    }
+}
+
+/// The configuration of `replicas`.
+#[derive(Clone, Debug)]
+pub struct ReplicasConfig {
+    /// The lock whose replicas are listed.
+    pub target: Target,
+    /// The output format.
+    pub output: Output,
+}
+
+impl FromArgs<ReplicasArgs> for ReplicasConfig {
+    fn read(args: &ReplicasArgs, errors: &mut ConfigErrors) -> Option<Self> {
+        let (target, output) = (Target::read(&args.target, errors).target, output(&args.output, errors));
+        Some(Self { target: target?, output: output? })
     }
 }
 

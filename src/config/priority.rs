@@ -46,7 +46,7 @@ pub(super) fn rank(args: &PriorityArgs, errors: &mut ConfigErrors) -> Option<u8>
     u8::try_from(rank).ok()
 }
 
-fn zone(text: &str) -> Result<&str, ValueError> {
+pub(super) fn zone(text: &str) -> Result<&str, ValueError> {
     let zone = value::plain(text)?;
     let is_zone = zone.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.'));
     if is_zone && zone.len() <= MAX_ZONE_BYTES {

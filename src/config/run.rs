@@ -31,6 +31,8 @@ pub struct Config {
     pub pod_uid: Option<String>,
     /// The number of priority levels above this replica's.
     pub rank: u8,
+    /// The replica's zone, if it is known.
+    pub zone: Option<String>,
     /// The app's health check, or `None` if leadership does not depend on the app.
     pub app_ready: Option<AppReady>,
     /// The file that mirrors the `/leader` response, if any.
@@ -84,6 +86,7 @@ impl Config {
                 identity,
                 pod_uid: pod.uid,
                 rank,
+                zone: args.priority.zone.as_deref().and_then(|zone| priority::zone(zone).ok()).map(str::to_owned),
                 kubernetes,
                 app_ready,
                 leadership_file,

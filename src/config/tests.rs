@@ -262,6 +262,7 @@ fn every_command_reports_its_errors() {
         let cli = parse_from(words.split_whitespace().map(Into::into));
         let error = match cli.map_err(|stop| panic!("{}", stop.text)).unwrap().command {
             Command::Status(args) => StatusConfig::from_args(&args).err(),
+            Command::Replicas(args) => ReplicasConfig::from_args(&args).err(),
             Command::Wait(args) => WaitConfig::from_args(&args).err(),
             Command::LabelLeader(args) => LabelLeaderConfig::from_args(&args).err(),
             Command::Resign(args) => ResignConfig::from_args(&args).err(),

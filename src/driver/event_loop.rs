@@ -10,6 +10,7 @@ use std::task::{Context, Poll};
 
 use tokio::sync::mpsc;
 
+use super::description::Description;
 use super::requests::{Addressed, ElectionId};
 use super::{Driver, ElectionError, Next, lock};
 use crate::backend::client::{Client, ClientEvent};
@@ -53,6 +54,7 @@ pub(super) struct Inputs {
 #[derive(Debug)]
 pub(super) struct NewElection {
     pub(super) driver: Box<Driver>,
+    pub(super) description: Box<Description>,
     pub(super) scripts: Scripts,
     /// The nodes, with this election's timeouts.
     pub(super) nodes: Arc<[NodeSettings]>,
@@ -193,9 +195,8 @@ impl EventLoop {
     /// Starts the next queued election. Returns false if there is none.
     fn start_next(&mut self) -> bool {
         let next = lock(&self.inputs.waiting).pop_front();
-        let Some(NewElection { driver, scripts, nodes, handle }) = next else { return false };
-        let identity = driver.publisher.with_view(|core| core.identity().clone());
-        let id = *driver.id.0.get_or_init(|| lock(&self.inputs.client).join(scripts, &nodes, true, Some(identity)));
+        let Some(NewElection { driver, description, scripts, nodes, handle }) = next else { return false };
+        let id = *driver.id.0.get_or_init(|| lock(&self.inputs.client).join(scripts, &nodes, true, Some(description)));
         self.elections.resize_with(self.elections.len().max(id.at + 1), || None);
         self.elections[id.at] = Some(Running { id, driver, due: Moment::default(), _handle: handle });
         self.step(id, |_| {});

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Driver;
+use super::description::Description;
 use super::event_loop::NewElection;
 use super::handle::{LoopHandle, Wake};
 use super::log::Log;
@@ -98,7 +99,7 @@ impl Election {
         let scripts = Scripts::with_list(&replica.lock, Arc::clone(&lock_config.list));
         let identity = replica.identity.clone();
         let log = Log::new(replica, Arc::clone(&lock_config), Arc::clone(&handle.repeated), explain);
-        let core_config = CoreConfig { identity, lock_config, guarded, app_grace, rank, seed };
+        let core_config = CoreConfig { identity: identity.clone(), lock_config, guarded, app_grace, rank, seed };
         let (publisher, watch) = watch::channel(Core::new(core_config, clock::now()));
         let driver = Box::new(Driver {
             publisher,
@@ -116,7 +117,9 @@ impl Election {
             campaign_notify_at: None,
         });
         let requests = Requests::new(handle.requests.clone(), &driver.id);
-        let new = NewElection { driver, scripts, nodes, handle: handle.clone() };
+        let description =
+            Box::new(Description { identity, rank, zone: None, started: clock::now(), watch: watch.clone() });
+        let new = NewElection { driver, description, scripts, nodes, handle: handle.clone() };
         (Self { new, handle, tick }, watch, requests)
     }
 
@@ -132,6 +135,11 @@ impl Election {
     /// Publishes the address of the replica's peer port with each of its leaderships.
     pub fn advertise(&self, address: std::net::SocketAddr) {
         self.new.driver.publisher.with_view(|core| core.advertise(address));
+    }
+
+    /// Sets the zone that the replica reports to `redleader replicas`.
+    pub fn set_zone(&mut self, zone: Option<&str>) {
+        self.new.description.zone = zone.map(Box::from);
     }
 
     /// Drains the replica before its first lock check, so that it does not campaign.

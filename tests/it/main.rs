@@ -100,6 +100,7 @@ mod tools {
     mod doctor_errors;
     mod no_leader_reasons;
     mod offline;
+    mod replicas;
     mod status;
 }
 

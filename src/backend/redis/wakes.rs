@@ -2,7 +2,7 @@
 //!
 //! Each node has one listener (`node/subscription.rs`), which subscribes to the channels of all locks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 
@@ -10,21 +10,27 @@ use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
 
 use crate::backend::lock::LockId;
-use redleader_core::name::{Identity, LockName};
+use crate::backend::redis::replica_info::{Describe, ReplicaInfo};
+use redleader_core::name::LockName;
 
 /// The state shared by the client and all listeners.
 #[derive(Debug, Default)]
 pub(crate) struct Wakes {
     state: Mutex<State>,
     client: AtomicWaker,
+    /// The numbers of the latest requests for the list of replicas that this process has answered.
+    pub(crate) answered: tokio::sync::Mutex<VecDeque<u64>>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    candidates: BTreeMap<LockName, Vec<(LockId, Option<Identity>)>>,
+    candidates: BTreeMap<LockName, Vec<Candidate>>,
     woken: Vec<LockId>,
     listeners: Vec<Arc<Listener>>,
 }
+
+/// A lock, and its replica if it belongs to an election.
+type Candidate = (LockId, Option<Box<dyn Describe>>);
 
 /// The pending subscription changes of one node's listener.
 #[derive(Debug, Default)]
@@ -44,11 +50,11 @@ impl Wakes {
         listener
     }
 
-    pub(crate) fn add(&self, name: &LockName, lock: LockId, identity: Option<Identity>) {
+    pub(crate) fn add(&self, name: &LockName, lock: LockId, replica: Option<Box<dyn Describe>>) {
         let mut state = self.lock();
         // Nearly every lock has one candidate in a process.
         let locks = state.candidates.entry(name.clone()).or_insert_with(|| Vec::with_capacity(1));
-        locks.push((lock, identity));
+        locks.push((lock, replica));
         if locks.len() == 1 {
             state.listeners.iter().for_each(|listener| listener.note(name, true));
         }
@@ -69,11 +75,11 @@ impl Wakes {
         self.lock().candidates.get(name).map_or(0, Vec::len)
     }
 
-    /// Returns the identities of this process's candidates on `channel`.
-    pub(crate) fn identities(&self, channel: &str) -> Vec<String> {
+    /// Returns this process's replicas on `channel`.
+    pub(crate) fn replicas(&self, channel: &str) -> Vec<ReplicaInfo> {
         let state = self.lock();
         let locks = LockName::of_channel(channel).and_then(|name| state.candidates.get(name));
-        locks.into_iter().flatten().filter_map(|(_, identity)| identity.as_ref().map(Identity::to_string)).collect()
+        locks.into_iter().flatten().filter_map(|(_, replica)| Some(replica.as_ref()?.describe())).collect()
     }
 
     /// Returns all locks for a newly connected listener, and starts recording changes for it.

@@ -77,7 +77,7 @@ fn set<'a>(words: impl IntoIterator<Item = &'a str>) -> BTreeSet<String> {
 
 #[test]
 fn subcommands_match_the_contract() {
-    let names = "run status doctor wait label-leader resign drain release-lock fence demo install completions";
+    let names = "run status replicas doctor wait label-leader resign drain release-lock fence demo install completions";
     assert_eq!(commands(&binary()), set(names.split(' ')));
     assert_eq!(redleader(&["--version"]).stdout, format!("redleader {}\n", env!("CARGO_PKG_VERSION")));
     assert_eq!(redleader(&["help"]).code, 64);
@@ -176,6 +176,7 @@ fn flags_env_vars_and_defaults_match_the_contract() {
             of(&[&NODES, &LEASE, &TIMING, &ENDPOINTS, &KUBERNETES[8..], &[OUTPUT, ("--watch", "")]]),
             &["--output", "--watch"],
         ),
+        ("replicas", of(&[&NODES, &LEASE, &TIMING, &KUBERNETES[8..], &[OUTPUT]]), &["--output"]),
         (
             "doctor",
             // `doctor` also checks the leader's timing.

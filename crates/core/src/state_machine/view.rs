@@ -4,17 +4,10 @@ use super::Core;
 use super::phase::Phase;
 use crate::leadership::{Belief, Leadership, NodeView, StandBack, State, Vote};
 use crate::moment::Moment;
-use crate::name::Identity;
 use crate::node_tracker::NodeTracker;
 use crate::reply::{Kind, NodeIndex, Token};
 
 impl Core {
-    /// Returns this replica's identity.
-    #[must_use]
-    pub const fn identity(&self) -> &Identity {
-        &self.config.identity
-    }
-
     /// Returns a snapshot of this replica's view of the election.
     #[must_use]
     pub fn leadership(&self) -> Leadership {

@@ -3,8 +3,11 @@
 //! Wake-ups are only an optimization, because standbys also check the lock periodically. A failure here therefore does
 //! not count as a node failure, and a message only triggers a lock check or an attempt.
 //!
-//! The channel also carries roll calls: each process answers `call NUMBER` with `here NUMBER` and its identities.
+//! The channel also carries roll calls: each process answers `call NUMBER` with `here NUMBER` and its identities,
+//! and [`LIST`] with [`LISTED`] and a line for each of its replicas.
 
+#[cfg(feature = "program")]
+pub(crate) mod listing;
 #[cfg(feature = "program")]
 pub(crate) mod roll_call;
 
@@ -19,7 +22,7 @@ use crate::backend::redis::error::Failure;
 use crate::backend::redis::node::dial::{Budget, Reached, dial_again};
 use crate::backend::redis::node::handshake::log_in;
 use crate::backend::redis::node::settings::NodeSettings;
-use crate::backend::redis::node::wire::Wire;
+use crate::backend::redis::node::wire::{MAX_VALUE, Wire};
 use crate::backend::redis::wakes::{Listener, Wakes};
 use crate::clock::{self, Moment};
 use redleader_core::name::LockName;
@@ -33,6 +36,14 @@ const MAX_CHANNELS: usize = 100;
 
 /// Maximum number of unused subscriptions if the server rejects UNSUBSCRIBE. Beyond it, the connection is reopened.
 const MAX_STALE: usize = 1000;
+
+/// The prefixes of a request for the list of replicas, and of its answer. Both start with `here `, because older versions
+/// ignore such a message and take any other for a release.
+const LIST: &str = "here list ";
+const LISTED: &str = "here replicas ";
+
+/// The number of concurrent requests for the list that a process tells apart.
+const MAX_ANSWERED: usize = 64;
 
 /// Keeps a subscription open to the address in `reached`, until its sender is dropped.
 pub(crate) async fn run(settings: NodeSettings, wakes: Arc<Wakes>, mut reached: watch::Receiver<Option<Reached>>) {
@@ -88,10 +99,13 @@ async fn listen(
                     if let Some(databases) = databases(&message) {
                         warn_of_databases(settings, &channel, databases);
                     } else if let Some(Ok(call)) = message.strip_prefix("call ").map(str::parse::<u64>) {
-                        let answer = format!("here {call} {}", wakes.identities(&channel).join(" "));
+                        let identities: Vec<_> = wakes.replicas(&channel).into_iter().map(|it| it.identity).collect();
+                        let answer = format!("here {call} {}", identities.join(" "));
                         // A failure is harmless: the caller counts the responses, and draws no conclusion if one is
                         // missing.
                         let _ = Box::pin(publish(settings, endpoint, &channel, &answer)).await;
+                    } else if let Some(Ok(number)) = message.strip_prefix(LIST).map(str::parse::<u64>) {
+                        Box::pin(answer_list(settings, wakes, endpoint, &channel, number)).await;
                     } else if !message.starts_with("here ") {
                         wakes.wake(&channel);
                     }
@@ -115,16 +129,38 @@ async fn listen(
     }
 }
 
+/// Answers a request for the list of replicas, unless another node has delivered the answer already.
+async fn answer_list(settings: &NodeSettings, wakes: &Wakes, endpoint: &Reached, channel: &str, number: u64) {
+    let mut answered = wakes.answered.lock().await;
+    if answered.contains(&number) {
+        return;
+    }
+    let mut answer = format!("{LISTED}{number}\n");
+    for replica in wakes.replicas(channel) {
+        // Subscribers drop their connection after a message that exceeds their limit.
+        if answer.len() < MAX_VALUE / 2 {
+            answer += &format!("{replica}\n");
+        }
+    }
+    if publish(settings, endpoint, channel, &answer).await.is_ok() {
+        answered.push_front(number);
+        answered.truncate(MAX_ANSWERED);
+    }
+}
+
 /// Publishes on a new connection, because a subscribed one cannot publish. Returns the number of receivers.
-async fn publish(settings: &NodeSettings, endpoint: &Reached, channel: &str, message: &str) -> Option<usize> {
-    let Channels { mut wire, reply_timeout, .. } = Channels::open(settings, endpoint).await.ok()?;
+async fn publish(settings: &NodeSettings, endpoint: &Reached, channel: &str, message: &str) -> Result<usize, Failure> {
+    let Channels { mut wire, reply_timeout, .. } = Channels::open(settings, endpoint).await?;
     let bytes = redis::cmd("PUBLISH").arg(channel).arg(message).get_packed_command();
     let exchange = async {
-        wire.send(&bytes).await.ok()?;
-        let Value::Int(receivers) = wire.value().await.ok()? else { return None };
-        usize::try_from(receivers).ok()
+        wire.send(&bytes).await.map_err(|error| Failure::from_io(&error))?;
+        let reply = wire.value().await.map_err(|error| Failure::from_client(&error))?;
+        if let Value::ServerError(error) = &reply {
+            return Err(Failure::from_server(error));
+        }
+        redis::from_redis_value(reply).map_err(|_| Failure::new(Kind::Protocol, "the reply to PUBLISH is no count"))
     };
-    tokio::time::timeout(reply_timeout, exchange).await.ok()?
+    Budget::new(reply_timeout).wait(Kind::Timeout, "PUBLISH", exchange).await
 }
 
 /// Parses the two database numbers in a message from `script/databases.lua`.
@@ -161,6 +197,15 @@ impl Channels {
         let mut wire = dial_again(&settings.url, &settings.tls, endpoint, budget).await?;
         budget.wait(Kind::Timeout, "the subscription", log_in(&mut wire, settings)).await?;
         Ok(Self { wire, reply_timeout, unconfirmed: 0, silent_until: clock::now() + IDLE_TIMEOUT, stale: None })
+    }
+
+    /// Opens a connection, and waits until the server has confirmed its subscription to one lock.
+    #[cfg(feature = "program")]
+    async fn subscribed(settings: &NodeSettings, endpoint: &Reached, lock: &LockName) -> Result<Self, Failure> {
+        let mut channels = Self::open(settings, endpoint).await?;
+        channels.send("SUBSCRIBE", std::slice::from_ref(lock)).await?;
+        Budget::new(channels.reply_timeout).wait(Kind::Timeout, "the subscription", channels.next()).await?;
+        Ok(channels)
     }
 
     /// Sends SUBSCRIBE or UNSUBSCRIBE for the channels of `locks`.

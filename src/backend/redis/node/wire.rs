@@ -9,7 +9,7 @@ use redis::{Parser, RedisResult, Value};
 use tokio::io::{AsyncBufRead, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, ReadBuf};
 
 /// Maximum size of a reply in bytes, to bound memory use. The largest expected reply is INFO, at about 8 KiB.
-const MAX_VALUE: usize = 64 * 1024;
+pub(super) const MAX_VALUE: usize = 64 * 1024;
 
 /// A TCP, TLS or Unix socket stream.
 pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}

@@ -41,13 +41,10 @@ async fn call(wanted: &Identity, lock: &LockName, node: &NodeSettings) -> Option
     let budget = Budget::new(node.connect_timeout);
     let (_, endpoint) = dial(&node.url, &node.tls, &mut Resolver::default(), budget).await.ok()?;
     // Publish a dummy response to count subscribers; this needs no extra ACL permission.
-    publish(node, &endpoint, &lock.channel(), "here 0 ").await.filter(|listeners| *listeners <= MAX_LISTENERS)?;
-    let mut channels = Channels::open(node, &endpoint).await.ok()?;
-    channels.send("SUBSCRIBE", std::slice::from_ref(lock)).await.ok()?;
-    // Wait for the confirmation.
-    channels.next().await.ok()?;
+    publish(node, &endpoint, &lock.channel(), "here 0 ").await.ok().filter(|listeners| *listeners <= MAX_LISTENERS)?;
+    let mut channels = Channels::subscribed(node, &endpoint, lock).await.ok()?;
     let number = random::number().ok()?;
-    let receivers = publish(node, &endpoint, &lock.channel(), &format!("call {number}")).await?;
+    let receivers = publish(node, &endpoint, &lock.channel(), &format!("call {number}")).await.ok()?;
     // This connection is a receiver too.
     let mut missing = receivers.checked_sub(1)?;
     let (mut all, prefix, deadline) = (BTreeSet::new(), format!("here {number} "), clock::now() + REPLY_TIMEOUT);
