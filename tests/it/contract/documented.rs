@@ -281,6 +281,8 @@ fn lost_keys_have_the_documented_effect() {
     let settings = ["--ttl", "1s", "--node-timeout", "200ms"];
     let replica = ReplicaOptions::new("lost-keys", "a", &nodes.urls()).args(settings).start();
     replica.wait_elected(1, SOON);
+    // A node whose quarantine ends after the election gets the key with a later extend.
+    eventually("every node has the key", SOON, || nodes.values("lost-keys").iter().all(Option::is_some).then_some(()));
     nodes.iter().for_each(|node| drop(node.cli(&["DEL", "lost-keys"])));
     replica.wait_for_message("refilled on a node", 3, SOON);
     stays_true("it leads for another ttl", Duration::from_secs(1), || replica.leads());
