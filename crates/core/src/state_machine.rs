@@ -42,6 +42,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::backend_kind::BackendKind;
 use crate::event::{AcquireOutcome, Event, StepDown};
 use crate::lock_config::LockConfig;
 use crate::moment::Moment;
@@ -234,7 +235,7 @@ impl Core {
             }
             // Every node announces the release. Drawing a new delay for each notification would bunch the standbys
             // together.
-            if check_at > now + Jitter::crowd_spread(self.lock.standbys, self.timing()) {
+            if check_at > now + Jitter::crowd_spread(self.crowd(), self.timing()) {
                 self.phase = Phase::Waiting { check_at: check_at.min(now + self.delay_after_release(now)) };
             }
         }
@@ -418,12 +419,21 @@ impl Core {
         if self.cooldown_at(now).is_some() {
             return Jitter::max_spread(self.timing());
         }
-        self.sequences.jitter.after_release(self.lock.standbys, self.config.timing())
+        self.sequences.jitter.after_release(self.crowd(), self.config.timing())
     }
 
     /// Returns a random delay, so that the standbys do not all act at the same instant (rule 20).
     fn crowd_jitter(&mut self) -> Duration {
-        self.sequences.jitter.of_crowd(self.lock.standbys, self.config.timing())
+        self.sequences.jitter.of_crowd(self.crowd(), self.config.timing())
+    }
+
+    /// Returns the number of standbys, as counted by a Redis node or as estimated.
+    fn crowd(&self) -> u64 {
+        self.lock.standbys.max(self.lock.contenders.into())
+    }
+
+    fn is_on_lease(&self) -> bool {
+        BackendKind::of(self.config.lock_config.nodes.iter().map(String::as_str)) == BackendKind::Lease
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::jitter::Jitter;
 use super::phase::{Attempt, MAX_RETRIES, Phase, RoundTimer};
 use super::replies::is_damaged;
 use super::{Core, release_of};
@@ -153,6 +154,9 @@ impl Core {
             return;
         }
         if attempt.tally.holder().is_some() {
+            if self.is_on_lease() {
+                self.lock.contenders = Jitter::after_lost_attempt(self.lock.contenders);
+            }
             return self.abort(now, AcquireOutcome::Held);
         }
         let is_over = pending == 0 || attempt.settles_at(self.config.quorum, self.timing()) <= now;
@@ -173,6 +177,7 @@ impl Core {
                 let (claim, id, validities) = (attempt.claim.clone(), attempt.id, attempt.validities.clone());
                 let took = now.since(attempt.began);
                 self.report(Event::Acquire { outcome: AcquireOutcome::Won, took });
+                self.lock.contenders = 0;
                 self.start_leading(now, id, claim, validities, deadline);
             }
             _ => self.abort(now, AcquireOutcome::Late),

@@ -47,6 +47,12 @@ impl Jitter {
         (0..3).map(|_| self.between(HEAD_START.min(spread / 2)..=spread)).max().unwrap_or(spread)
     }
 
+    /// Returns the estimated size of a crowd after another lost attempt. Four losses lead to the longest delay, while a
+    /// member of a small crowd wins, and so resets its estimate, before its delay matters.
+    pub(super) fn after_lost_attempt(members: u8) -> u8 {
+        members.max(1).saturating_mul(4).min(100)
+    }
+
     /// Returns the longest delay in a crowd of `members`.
     pub(super) fn crowd_spread(members: u64, timing: &Timing) -> Duration {
         let spread = CROWD_SPACING.saturating_mul(u32::try_from(members).unwrap_or(u32::MAX));

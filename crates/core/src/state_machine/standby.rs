@@ -157,8 +157,10 @@ impl Core {
         let is_free = check.tally.free() >= self.config.quorum;
         if is_free {
             let timing = self.config.timing();
+            // On a Lease, a replica with a higher priority may estimate any number of standbys.
+            let standbys = if self.is_on_lease() { u64::MAX } else { self.lock.standbys };
             let step = || {
-                let crowd = Jitter::crowd_spread(self.lock.standbys, timing);
+                let crowd = Jitter::crowd_spread(standbys, timing);
                 PriorityDelay::step(crowd, check.timer.median().unwrap_or_default(), timing)
             };
             self.eligibility.app.note_free(now);

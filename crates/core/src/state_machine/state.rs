@@ -50,6 +50,8 @@ pub(super) struct LockState {
     pub(super) list_mismatch: bool,
     /// The number of replicas that are waiting for a release.
     pub(super) standbys: u64,
+    /// An estimate of that number on a Lease, which cannot count them. It grows with each lost attempt (rule 20).
+    pub(super) contenders: u8,
     /// The longest quarantine that was reported.
     pub(super) reported_quarantine: Duration,
 }

@@ -1046,6 +1046,21 @@ fn rule_20_few_standbys_check_at_once_however_many_nodes_announce_the_release() 
 }
 
 #[test]
+fn rule_20_on_a_lease_each_lost_attempt_widens_the_jitter_until_the_replica_wins() {
+    for (node, estimates) in [("lease a/b", [4, 16, 64, 100, 100]), ("n0:1", [0; 5])] {
+        let mut harness = Harness::with(1, false, &TimingConfig::with_ttl(ms(1000)));
+        Arc::make_mut(&mut harness.core.config.lock_config).nodes = vec![node.to_owned()];
+        for estimate in estimates {
+            harness.all(Verdict::Free);
+            harness.responds(0, Verdict::Held, held_by_rival(100));
+            assert_eq!(harness.core.crowd(), estimate, "{node}");
+            harness.sleep_until_check();
+        }
+        assert_eq!(harness.lead().core.crowd(), 0, "{node}");
+    }
+}
+
+#[test]
 fn the_failover_gap_starts_at_the_last_known_leadership() {
     let gaps = |harness: &Harness| -> Vec<Option<Duration>> {
         let gap = |event: &Event| if let Event::Elected { gap, .. } = event { Some(*gap) } else { None };
