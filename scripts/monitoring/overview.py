@@ -127,9 +127,9 @@ def leadership() -> list[Visual]:
              {"{{outcome}}": events("outcome", "acquire_attempts_total")}, WARNING,
              overrides=[override("won", {"color": fixed(HEALTHY)}),
                         override("/^(held|split|cancelled)$/", {"color": shades(NEUTRAL)})]),
-        bars(Panel(12, "Time without a leader (at least)", 12, 7, "A lower bound of the gap before each election, as "
-                   "the new leader measured it. A bar with several elections shows their average."),
-             {"at least": mean_per_bar("failover_gap_seconds")}, WARNING, unit="s"),
+        bars(Panel(12, "Time without a leader", 12, 7, "The gap before each election, or the average of several. After "
+                   "a crash, it starts at the leader's last extend. Replicas before 0.4.0 report a lower bound."),
+             {"gap": mean_per_bar("failover_gap_seconds")}, WARNING, unit="s"),
         bars(Panel(13, "Failed extends and releases", 12, 7, "Extends and releases that the backend did not confirm."),
              {"extend {{outcome}}": events("outcome", "extend_attempts_total", FAILED),
               "release {{outcome}}": events("outcome", "release_attempts_total", FAILED)}, WARNING),
@@ -164,7 +164,7 @@ def backend() -> list[Visual]:
     errors = PODS.of_lock(f"increase({PODS.replica('node_errors_total')}[$__range])", "$__range")
     return [
         lines(Panel(16, "Request latency", 24, 8, "The latency of extend requests to each Redis node or the API "
-                    "server. Requests that time out count as errors instead. The scale is logarithmic."),
+                    "server. The scale is logarithmic."),
               {"{{node}} average": mean("node", sums, counts), "{{node}} p99": quantile("node", buckets), **TIMEOUT},
               unit="s", empty=NO_EXTENDS, logarithmic=True,
               overrides=[override("/ p99$/", {"color": shades(NEUTRAL)}), override("request timeout", LIMIT)]),

@@ -228,7 +228,7 @@ fn check_events(overview: &Json, fleet: &Json, [before, during, after]: &[Snapsh
 
     let grown = |name| sum(successor, name, &[]) - sum(&before["app-1"].0, name, &[]);
     let gap = grown("failover_gap_seconds_sum") / grown("failover_gap_seconds_count");
-    let (_, _, drawn) = points(panel(overview, "Time without a leader (at least)")).last().unwrap();
+    let (_, _, drawn) = points(panel(overview, "Time without a leader")).last().unwrap();
     assert!((drawn - gap).abs() < 0.001, "{gap} s are drawn as {drawn} s");
 
     let down = points(panel(overview, "Backend health history")).filter(|(_, _, state)| *state == 2.0);
