@@ -10,8 +10,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
-use axum::http::header::{ACCEPT, CONTENT_SECURITY_POLICY};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
+use axum::http::header::ACCEPT;
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::Response;
 use axum::routing::get;
 use serde::Serialize;
@@ -80,22 +80,10 @@ fn root(endpoints: &Endpoints, headers: &HeaderMap) -> Response {
     struct Name {
         name: String,
     }
-    let report = Report::current(&endpoints.reporter, &endpoints.watch);
-    let wants_page =
-        headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).is_some_and(|a| a.contains("text/html"));
-    if !wants_page {
-        return json(&Name { name: report.holder.unwrap_or_default() });
+    if headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).is_some_and(|a| a.contains("text/html")) {
+        return page::answer(endpoints);
     }
-    let nonce = match page::nonce() {
-        Ok(nonce) => nonce,
-        Err(err) => return line(StatusCode::SERVICE_UNAVAILABLE, format_args!("no random numbers: {err}")),
-    };
-    let policy = HeaderValue::try_from(page::policy(&nonce)).expect("a nonce is base64");
-    let Endpoints { watch, ttl, proxy, .. } = endpoints;
-    let frame = page::Frame { ttl: *ttl, changes: watch.latest(), now: watch.now(), nonce, proxy: proxy.clone() };
-    let mut response = respond(StatusCode::OK, "text/html; charset=utf-8", Body::from(page::page(&report, &frame)));
-    response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
-    response
+    json(&Name { name: Report::current(&endpoints.reporter, &endpoints.watch).holder.unwrap_or_default() })
 }
 
 /// Serves `/metrics`.

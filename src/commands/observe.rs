@@ -201,8 +201,11 @@ impl Observation {
     /// Describes in one line the leader, or the reason why there is none.
     #[must_use]
     pub fn summary(&self) -> String {
+        // A node with a wrong clock has answered, although `doctor` reports it as an error.
+        let answers = self.nodes.iter().filter(|node| matches!(node.error, None | Some(Kind::Clock))).count();
         match self.holder() {
             Some(held) => format!("{}, {} left", held.title(), seconds(held.left)),
+            None if answers < self.quorum() => format!("unknown: {}", self.no_leader()),
             None => format!("none: {}", self.no_leader()),
         }
     }
@@ -374,7 +377,7 @@ pub(super) mod tests {
             ("a6200 a6100 -", false, "pod-a, token 42, 6.1 s left"),
             ("a6200 a6100 qa500", false, "pod-a, token 42, 6.1 s left"),
             ("f100 f200 f300", true, "a holder that is not redleader, 0.2 s left"),
-            ("a6200 x x", false, "can vote, 2 required; redis-1:6379: connect (refused"),
+            ("a6200 x x", false, "unknown: 1 of 3 Redis nodes can vote, 2 required; redis-1:6379: connect (refused"),
             ("a6200 = x", false, "can vote, 2 required; redis-1:6379: same-node (two"),
             ("a6200 a=6200 -", false, "free, 2 required; redis-0:6379: held by another; redis-1"),
             ("a6200 b6200 -", false, "free, 2 required; redis-0:6379: held by another; redis-1"),

@@ -1,12 +1,12 @@
-//! Recent leadership changes, for the status page. The metrics count all changes, and the log has the details.
+//! Recent changes of the leadership and of the nodes, for the status page. The log has all changes, with details.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::clock::Moment;
 use redleader_core::event::{Event, StepDown};
 use redleader_core::name::Owner;
-use redleader_core::reply::{Answer, Token};
+use redleader_core::reply::{Answer, Kind, NodeIndex, Token};
 
 /// The number of changes that are kept. They fit on a phone screen, and take a few hundred bytes.
 pub const KEPT: usize = 10;
@@ -33,7 +33,7 @@ pub enum Change {
 }
 
 impl Change {
-    const fn token(&self) -> Option<Token> {
+    pub(crate) const fn token(&self) -> Option<Token> {
         match self {
             Self::Elected(token) | Self::SteppedDown(token, _) => Some(*token),
             Self::Holder(_, token) => *token,
@@ -41,18 +41,29 @@ impl Change {
     }
 }
 
-/// The last [`KEPT`] changes.
+/// The time at which a node failed with an error, or recovered.
+pub(crate) type NodeChange = (Moment, NodeIndex, Option<Kind>);
+
+/// The last [`KEPT`] changes of each kind. A flapping node therefore cannot displace the leadership changes.
 #[derive(Debug, Default)]
 #[doc(hidden)]
-pub struct History(Mutex<VecDeque<Past>>);
+pub struct History {
+    leaderships: Mutex<VecDeque<Past>>,
+    nodes: Mutex<Vec<NodeChange>>,
+}
 
 impl History {
-    /// Records an event if it is a leadership change.
+    /// Records an event if it is a change of the leadership or of a node.
     pub fn note(&self, event: &Event, now: Moment) {
         let (at, change) = match event {
             Event::Elected { token, at, .. } => (*at, Change::Elected(*token)),
             Event::SteppedDown { token, reason, at } => (*at, Change::SteppedDown(*token, *reason)),
             Event::HolderChanged { owner, token } => (now, Change::Holder(owner.clone(), *token)),
+            Event::Node { node, error } => {
+                let mut nodes = lock(&self.nodes);
+                nodes.truncate(KEPT - 1);
+                return nodes.insert(0, (now, *node, *error));
+            }
             Event::SteppingDown { .. }
             | Event::Acquire { .. }
             | Event::Extend { .. }
@@ -60,7 +71,6 @@ impl History {
             | Event::Former { .. }
             | Event::NotReleased { .. }
             | Event::Evicts { .. }
-            | Event::Node { .. }
             | Event::NodeLost { .. }
             | Event::NodeRefilled { .. }
             | Event::NodeQuarantined { .. }
@@ -69,7 +79,7 @@ impl History {
             | Event::Quarantine { .. }
             | Event::ListMismatch { .. } => return,
         };
-        let mut past = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut past = lock(&self.leaderships);
         // A release reaches the nodes at different times, and each node announces it. A replica can therefore find the
         // lock free and then see the same holder again, or see the key of a leadership that has ended.
         if let Change::Holder(Some(owner), token) = &change {
@@ -87,7 +97,7 @@ impl History {
 
     /// Records a leadership that began and ended between two lock checks, of which the node has only the token.
     pub(super) fn note_answer(&self, answer: &Answer, now: Moment) {
-        let mut past = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut past = lock(&self.leaderships);
         // A holder may have been seen before it had its final token (rule 18).
         if let Some(Past { change: Change::Holder(owner @ Some(_), token), .. }) = past.front_mut()
             && *owner == answer.owner
@@ -106,8 +116,17 @@ impl History {
     /// Returns the changes, newest first.
     #[must_use]
     pub fn latest(&self) -> Vec<Past> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+        lock(&self.leaderships).iter().cloned().collect()
     }
+
+    #[cfg(feature = "program")]
+    pub(super) fn node_changes(&self) -> Vec<NodeChange> {
+        lock(&self.nodes).clone()
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn add(past: &mut VecDeque<Past>, at: Moment, change: Change) {
@@ -136,5 +155,16 @@ mod tests {
         let latest = history.latest();
         assert_eq!(latest.len(), KEPT);
         assert_eq!((&latest[0].change, &latest[KEPT - 1].change), (&Change::Elected(10_000), &Change::Elected(9991)));
+    }
+
+    #[test]
+    fn a_flapping_node_does_not_displace_leadership_changes() {
+        let (history, at) = (History::default(), Moment::from_micros(1));
+        history.note(&Event::Elected { token: 7, at, deadline: at, gap: None }, at);
+        for error in [Some(Kind::Timeout), None].repeat(100) {
+            history.note(&Event::Node { node: 2, error }, at);
+        }
+        assert_eq!(history.latest(), [Past { at, change: Change::Elected(7) }]);
+        assert_eq!(*lock(&history.nodes), [(at, 2, None), (at, 2, Some(Kind::Timeout))].repeat(KEPT / 2));
     }
 }

@@ -287,6 +287,12 @@ impl Watch {
         self.shared.history.latest()
     }
 
+    /// Returns the recent failures and recoveries of nodes, newest first.
+    #[cfg(feature = "program")]
+    pub(crate) fn node_changes(&self) -> Vec<super::history::NodeChange> {
+        self.shared.history.node_changes()
+    }
+
     /// Returns the time at which the event loop last ran this election.
     #[must_use]
     pub fn last_tick(&self) -> Moment {

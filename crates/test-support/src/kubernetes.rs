@@ -483,6 +483,7 @@ impl Handler {
             Method::GET => state.objects.get(object).map(|found| (200, found.clone())),
             Method::PATCH => state.patch(object, is_status, content, &asked.body),
             Method::POST => Some(state.create(path, &asked.body)),
+            Method::PUT => state.update(object, &asked.body),
             _ => Some((405, failure(405, "the fake knows no such method"))),
         };
         drop(state);
@@ -557,6 +558,15 @@ impl State {
         let mut object = body.clone();
         self.store(&path, &mut object);
         (201, object)
+    }
+
+    fn update(&mut self, path: &str, body: &Json) -> Option<Answer> {
+        if self.objects.get(path)?["metadata"]["resourceVersion"] != body["metadata"]["resourceVersion"] {
+            return Some((409, failure(409, "the object has been modified")));
+        }
+        let mut object = body.clone();
+        self.store(path, &mut object);
+        Some((200, object))
     }
 
     fn patch(&mut self, path: &str, is_status: bool, content: &str, patch: &Json) -> Option<Answer> {
@@ -648,6 +658,7 @@ fn permission_of(asked: &Asked) -> String {
     let sub = parts.get(after + 2).map(|sub| format!("/{sub}")).unwrap_or_default();
     let verb = match asked.method.as_str() {
         "POST" => "create",
+        "PUT" => "update",
         "PATCH" => "patch",
         "WATCH" => "watch",
         _ if is_list(&asked.path) => "list",

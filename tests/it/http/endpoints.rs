@@ -60,10 +60,12 @@ fn assert_answers(replica: &Replica, expected: &Expected<'_>) {
     assert_eq!(name, serde_json::json!({"name": expected.holder.unwrap_or_default()}));
     let page = replica.connect().unwrap().request("GET", "/", "Accept: text/html,*/*;q=0.8\r\n").unwrap();
     assert_eq!((page.status, page.header("content-type")), (200, Some("text/html; charset=utf-8")));
-    assert!(
-        page.body.contains(expected.holder.unwrap_or("nobody")) && page.body.contains("<h1>Lock job</h1>"),
-        "{page:?}"
-    );
+    let headline = match expected.holder {
+        Some(holder) => format!(">{holder}</strong> leads"),
+        None if expected.state == "stepping-down" => "</strong> is stepping down".to_owned(),
+        None => "cannot tell who leads".to_owned(),
+    };
+    assert!(page.body.contains(&headline) && page.body.contains("<h1>Lock job</h1>"), "{page:?}");
     assert!(page.header("content-security-policy").is_some_and(|policy| policy.starts_with("default-src 'none'")));
     body("/routez", 200);
     let metrics = body("/metrics", 200);

@@ -3,10 +3,17 @@
 //!
 //! With `REDLEADER_PICTURES=DIR` the screenshots are written to DIR, for docs/guides/monitoring.md.
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-use test_support::{Browser, Checker, Replica, ReplicaOptions, Servers, View, boot_ms, eventually, figure, setting};
+use test_support::wait::within;
+use test_support::{
+    Browser, Checker, Data, Page, Replica, ReplicaOptions, Servers, TempDir, View, binary, boot_ms, eventually, figure,
+    setting,
+};
+
+mod states;
 
 const SOON: Duration = Duration::from_secs(30);
 const LIGHT: View = View { size: (800, 900), dark: false, scripts: true };
@@ -26,6 +33,22 @@ fn url(replica: &Replica) -> String {
     format!("http://{}/", replica.address())
 }
 
+/// Opens a replica's page in a new foreground tab.
+fn open<'a>(browser: &'a Browser, view: View, replica: &Replica) -> Page<'a> {
+    eventually("the replica listens", SOON, || replica.connect().ok());
+    let page = browser.page(view);
+    page.go(&url(replica));
+    shows(&page, "#live", "Live");
+    page
+}
+
+/// Waits until the first element that matches `selector` contains `text`.
+#[track_caller]
+fn shows(page: &Page<'_>, selector: &str, text: &str) {
+    let found = within(SOON, || page.text(selector).contains(text).then_some(()));
+    assert!(found.is_some(), "{selector} does not show {text:?}: {}", page.text("main"));
+}
+
 fn save_screenshot(name: &str, picture: &[u8]) {
     assert!(picture.starts_with(b"\x89PNG") && picture.len() > 5000, "{name} is an empty picture");
     if let Some(directory) = setting("REDLEADER_PICTURES") {
@@ -41,45 +64,30 @@ fn the_page_shows_a_handover_without_a_reload() {
     let first = leader(&replicas);
     let standby = replicas.iter().find(|replica| replica.pid() != first.pid()).unwrap();
     let browser = Browser::start();
-    let page = browser.page(LIGHT);
-    page.go(&url(standby));
-    eventually("the page is live", SOON, || (page.text("#live") == "Live").then_some(()));
-    eventually("the page names the leader", SOON, || (page.text(".who strong") == first.identity()).then_some(()));
+    let _leaders_page = open(&browser, LIGHT, first);
+    let page = open(&browser, LIGHT, standby);
+    shows(&page, "#who strong", first.identity());
     page.evaluate("window.mark = 1");
 
+    let resigned = boot_ms();
     assert_eq!(first.command(&["resign", "--for", "1m"]).code, 0);
     let new = eventually("the page names a new leader", SOON, || {
-        let who = page.text(".who strong");
-        (who != first.identity() && who != "nobody" && !who.is_empty()).then_some(who)
+        let who = page.text("#who strong");
+        (who != first.identity() && who.starts_with("app-")).then_some(who)
     });
     let seen = boot_ms();
     let second = replicas.iter().find(|replica| replica.identity() == new).unwrap();
     let elected = second.wait_elected(1, SOON).number("boot_ms").unwrap();
     figure("from election to status page update", &format!("{} ms, on the page of a standby", seen - elected));
     assert_eq!(page.evaluate("window.mark"), 1, "the page was loaded again");
-    let history = page.text("#status tbody:last-of-type");
-    assert!(page.text("#status").contains(&format!("{new} ")), "{history}");
-    let announcement = page.text("#said");
-    assert!(
-        announcement.contains(&new) || announcement.contains("nobody"),
-        "a screen reader announces nothing: {announcement}"
-    );
-
-    if setting("REDLEADER_PICTURES").is_some() {
-        let votes = || second.leader_json()["nodes"].to_string().matches("granted").count();
-        eventually("it has all votes", SOON, || (votes() == 3).then_some(()));
-        for (name, dark) in [("status-light.png", false), ("status-dark.png", true)] {
-            let page = browser.page(View { size: (1100, 400), dark, scripts: true });
-            page.go(&url(second));
-            eventually("the page is live", SOON, || (page.text("#live") == "Live").then_some(()));
-            save_screenshot(name, &page.screenshot());
-        }
-    }
+    // A promise to the leader's page would last for the validity of 5.4 s, less at most one extend interval of 1.5 s.
+    assert!(elected - resigned < 3900, "the open page delayed the handover by {} ms", elected - resigned);
+    shows(&page, "#history", &format!("{new} "));
+    shows(&page, "#said", &format!("{new} leads"));
 
     // The leader's validity bar shrinks between two extends, and each extend refills it.
-    let page = browser.page(LIGHT);
-    page.go(&url(second));
-    let left = || page.evaluate("document.getElementById('lease')?.value ?? -1").as_f64().unwrap();
+    let page = open(&browser, LIGHT, second);
+    let left = || page.evaluate("document.getElementById('validity')?.value ?? -1").as_f64().unwrap();
     eventually("the bar shows a validity", SOON, || (left() > 0.0).then_some(()));
     let (mut last, mut fell, mut rose) = (left(), false, false);
     eventually("the bar shrinks and refills", SOON, || {
@@ -90,13 +98,6 @@ fn the_page_shows_a_handover_without_a_reload() {
         (fell && rose).then_some(())
     });
     assert_eq!(page.complaints(), Vec::<String>::new());
-
-    // When its replica is gone, the page reports that instead of showing stale state as current.
-    second.kill9();
-    eventually("the page says that it is not connected", SOON, || {
-        page.text("#live").starts_with("Not connected").then_some(())
-    });
-    eventually("the bar is empty", SOON, || (left() == 0.0).then_some(()));
     Checker::check_replicas(&replicas).assert_clean("status page");
 }
 
@@ -109,16 +110,14 @@ fn the_page_is_accessible_in_every_view() {
     let browser = Browser::start();
     let views = [
         ("status-dark-first.png", View { dark: true, ..LIGHT }),
-        ("status-narrow.png", View { size: (360, 780), ..LIGHT }),
+        ("status-narrow-light.png", View { size: (360, 780), ..LIGHT }),
         ("status-narrow-dark.png", View { size: (360, 780), dark: true, scripts: true }),
         ("status-light-first.png", LIGHT),
     ];
     let mut colours = Vec::new();
     for (name, view) in views {
-        let page = browser.page(view);
-        page.go(&url(leader));
-        eventually("the page is live", SOON, || (page.text("#live") == "Live").then_some(()));
-        assert_eq!(page.text(".who strong"), leader.identity());
+        let page = open(&browser, view, leader);
+        assert_eq!(page.text("#who strong"), leader.identity());
         let wide = page.evaluate("document.documentElement.scrollWidth").as_u64().unwrap();
         assert!(wide <= u64::from(view.size.0), "{name}: {wide} pixels wide, it must be scrolled");
         assert_eq!(page.inaccessible(), Vec::<String>::new(), "{name}");
@@ -133,18 +132,63 @@ fn the_page_is_accessible_in_every_view() {
     // Without scripts the page is complete, and the browser reloads it.
     let page = browser.page(View { scripts: false, ..LIGHT });
     page.go(&url(leader));
-    assert_eq!(page.text(".who strong"), leader.identity());
+    assert_eq!(page.text("#who strong"), leader.identity());
     assert_eq!(page.text("#live"), "Refreshed every 5 seconds");
-    let rendered_at = page.text("#status .faint time");
+    let rendered_at = page.text("#history time");
     eventually("the browser reloads the page", SOON, || {
-        let again = page.text("#status .faint time");
+        let again = page.text("#history time");
         (!again.is_empty() && again != rendered_at).then_some(())
     });
-    for words in ["Fencing token", "Validity", "granted", "Recent changes", "was elected", "of 3 answer"] {
+    for words in ["fencing token", "Confirmed for", "granted", "Recent changes", "was elected", "of 3 can vote"] {
         assert!(page.text("#status").contains(words), "{words}: {}", page.text("#status"));
     }
     for address in servers.addresses() {
         assert!(page.text("#status").contains(&address), "{address}");
     }
     figure("views without axe-core or console errors", &views.len().to_string());
+}
+
+/// Draws the pictures of the manual, which use the font Inter if it is installed.
+/// The replicas resolve the Redis nodes' names in a mount namespace of their own.
+#[test]
+#[ignore = "needs Chromium: make test"]
+fn kubernetes_pod_names_and_host_names_fit_a_phone() {
+    let mut servers = Servers::start(3);
+    let hosts = ["redis-0.redis", "redis-1.redis", "redis-2.redis"];
+    let urls: Vec<_> =
+        hosts.iter().zip(servers.iter()).map(|(host, node)| format!("redis://{host}:{}", node.port())).collect();
+    let directory = TempDir::new();
+    let (file, launcher) = (directory.join("hosts"), directory.join("redleader"));
+    std::fs::write(&file, format!("127.0.0.1 {}\n", hosts.join(" "))).unwrap();
+    let inside = format!("mount --bind {} /etc/hosts && exec {} \"$@\"", file.display(), binary().display());
+    let unshare = if rustix::process::getuid().is_root() { "unshare" } else { "unshare --map-root-user" };
+    std::fs::write(&launcher, format!("#!/bin/sh\nexec {unshare} --mount sh -c '{inside}' sh \"$@\"\n")).unwrap();
+    std::fs::set_permissions(&launcher, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let start = |pod| ReplicaOptions::new("my-app", pod, &urls).binary(launcher.clone()).start();
+
+    let old = start("my-app-7d9f8c6b5d-9kq7w");
+    old.wait_elected(1, SOON);
+    let [leader, standby] = ["my-app-7d9f8c6b5d-x2x4q", "my-app-7d9f8c6b5d-m8t5z"].map(start);
+    leader.wait_for_holder(&old, SOON);
+    standby.wait_for_holder(&old, SOON);
+    let browser = Browser::start();
+    let page = open(&browser, LIGHT, &standby);
+    servers[2].kill();
+    shows(&page, "#backend", "No failure to spare");
+    servers[2].start_again(Data::Lost);
+    shows(&page, "#backend", "quarantined");
+    shows(&page, "#backend", "Healthy");
+    assert_eq!(old.command(&["resign", "--to", leader.identity()]).code, 0);
+
+    for (name, view, replica) in [
+        ("status-light.png", View { size: (1000, 400), ..LIGHT }, &standby),
+        ("status-dark.png", View { size: (1000, 400), dark: true, ..LIGHT }, &standby),
+        ("status-narrow.png", View { size: (360, 780), ..LIGHT }, &leader),
+    ] {
+        let page = open(&browser, view, replica);
+        shows(&page, "#who", &format!("{} leads", leader.identity()));
+        shows(&page, "#backend", "Healthy");
+        assert_eq!(page.evaluate("document.documentElement.scrollWidth"), view.size.0, "{name} must be scrolled");
+        save_screenshot(name, &page.screenshot());
+    }
 }
