@@ -219,7 +219,7 @@ renewEvery: ""
 # Timeout of a request to one Redis node. Defaults to ttl/20, or ttl/5 on a Lease.
 nodeTimeout: ""
 # Time before the deadline at which work must stop if extends fail. Defaults to 3s, so that two pods are never Ready at
-# once. The default is ttl/8 in mode `label` with a TTL of 5.5s or less, and with `wrap` without a port.
+# once. The default is ttl/8 in mode `label` with a TTL up to 5.5s (Lease: 10s), and with `wrap` without a port.
 grace: ""
 # Time for which a Redis node cannot vote after it restarts or is new to the lock. Defaults to ttl x (1 + clockMargin).
 quarantine: ""

@@ -101,8 +101,10 @@ fn explain(lock: &LockName, failure: &Failure) -> String {
     let Failure { kind, text } = failure;
     if kind.general() == Kind::Noperm {
         format!("{text}; this command needs the ACL permissions +publish +subscribe &{}", lock.channel())
+    } else if kind.general() == Kind::Unsupported {
+        text.clone()
     } else {
-        format!("{}: {text}", kind.as_str())
+        format!("{} ({})", kind.as_str(), kind.advice())
     }
 }
 

@@ -3,7 +3,7 @@
 use super::watch::Watch;
 use crate::backend::redis::replica_info::{Describe, ReplicaInfo};
 use crate::clock::{Moment, millis};
-use redleader_core::leadership::{Leadership, NoLeader, State};
+use redleader_core::leadership::{Leadership, NoLeader, StandBack, State};
 use redleader_core::name::Identity;
 
 /// The fixed facts about a replica, and access to its state.
@@ -44,7 +44,7 @@ impl Description {
             None
         } else if leadership.work.is_some() {
             Some("the work of its last leadership has not stopped".to_owned())
-        } else if let Some(cooldown) = self.watch.stand_back() {
+        } else if let Some(cooldown @ StandBack::Barred(_)) = self.watch.stand_back() {
             Some(cooldown.to_string())
         } else if leadership.app_healthy == Some(false) {
             Some("the app is not healthy".to_owned())

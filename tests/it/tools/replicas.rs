@@ -7,6 +7,7 @@ use std::process::Command;
 use redleader::Elector;
 use serde_json::{Value as Json, json};
 
+use test_support::resp::Client;
 use test_support::{
     Flavour, Output, Replica, ReplicaOptions, SOON, Servers, binary, boot_ms, eventually, figure, run, setting,
 };
@@ -88,6 +89,12 @@ fn each_replica_is_listed_with_its_role_settings_and_reason_for_not_campaigning(
     assert_eq!(lines[0], "IDENTITY    ROLE      PRIORITY   ZONE   VERSION   UPTIME   NOT CAMPAIGNING");
     assert!(lines[1].starts_with("leader      leader    high       -      0."), "{}", text.stdout);
     assert_eq!(lines[6..], ["", "my-job: 5 replicas answered; 1 standby can take over"]);
+
+    // After a plain `resign`, a replica goes last, but still campaigns.
+    assert_eq!(leader.command(&["resign"]).code, 0);
+    standbys[3].wait_elected(1, SOON);
+    let text = replicas(&urls, &[]).stdout;
+    assert!(text.ends_with("1 standby can take over\n") && text.contains("\nzoned       leader "), "{text}");
 }
 
 #[test]
@@ -115,6 +122,20 @@ fn a_hundred_replicas_answer_once_each_and_send_nothing_at_rest() {
     let answers = || published().iter().filter(|message| message.starts_with("here replicas ")).count();
     eventually("the monitors show one answer for each replica", SOON, || (answers() == 100).then_some(()));
     assert!(servers.iter().all(|server| server.cli(&["DBSIZE"]).int() <= Some(2)), "nothing is stored");
+}
+
+#[test]
+fn no_replica_is_asked_if_more_than_150_processes_would_answer() {
+    let servers = Servers::start(1);
+    let mut subscribers: Vec<Client> = (0..151).map(|_| Client::tcp(&servers[0].address(), SOON).unwrap()).collect();
+    for subscriber in &mut subscribers {
+        subscriber.call(&["SUBSCRIBE", "redleader:my-job"]).unwrap();
+    }
+    let rejected = replicas(&servers.urls(), &[]);
+    assert!(rejected.code == 1 && rejected.stdout.contains("151 processes use this lock"), "{rejected:?}");
+    servers[0].cli(&["PUBLISH", "redleader:my-job", "end"]);
+    let messages = [(); 2].map(|()| subscribers[0].read().unwrap().list()[2].text());
+    assert_eq!(messages, ["here 0 ", "end"]);
 }
 
 #[test]

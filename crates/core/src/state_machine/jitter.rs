@@ -47,8 +47,8 @@ impl Jitter {
         (0..3).map(|_| self.between(HEAD_START.min(spread / 2)..=spread)).max().unwrap_or(spread)
     }
 
-    /// Returns the estimated size of a crowd after another lost attempt. Four losses lead to the longest delay, while a
-    /// member of a small crowd wins, and so resets its estimate, before its delay matters.
+    /// Returns the estimated size of a crowd after another lost attempt. An estimate that is too high delays a handover
+    /// by at most [`MAX_CROWD_SPREAD`].
     pub(super) fn after_lost_attempt(members: u8) -> u8 {
         members.max(1).saturating_mul(4).min(100)
     }

@@ -19,8 +19,9 @@ use redleader_core::reply::Kind;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The wait after all subscribers have answered, because a proxy may count only some of them.
 const LINGER: Duration = Duration::from_millis(50);
-/// Every answer goes to every subscriber, so the load on a node is quadratic in their number.
-const MAX_SUBSCRIBERS: usize = 1000;
+/// Every answer goes to every subscriber, so the load on a node is quadratic in their number. With 250
+/// subscribers, it can delay other requests beyond the default node timeout.
+const MAX_SUBSCRIBERS: usize = 150;
 
 /// The answers to one request.
 #[derive(Debug, Default)]
@@ -47,7 +48,7 @@ pub(crate) async fn list(lock: &LockName, nodes: &[NodeSettings], number: u64) -
     }
     let prefix = &format!("{LISTED}{number}\n");
     let answer = async |message: Option<[String; 2]>| Some(message?[1].strip_prefix(prefix)?.to_owned());
-    let mut answers = Box::pin(stream::select_all(streams).filter_map(answer));
+    let mut answers = Box::pin(stream::select_all(streams).filter_map(answer).take(MAX_SUBSCRIBERS * nodes.len()));
     let patience = |listing: &Listing| if listing.unanswered > 0 { ANSWER_TIMEOUT } else { LINGER };
     while let Ok(Some(lines)) = timeout(patience(&listing), answers.next()).await {
         listing.unanswered = listing.unanswered.saturating_sub(1);
