@@ -2,13 +2,14 @@
 SCALE ?= ci
 export SCALE
 
-.PHONY: help demo check charts test e2e release arm64 bench profile soak sim mutants planted-bugs sim-mutants model faults fuzz
+.PHONY: help demo check charts test e2e dashboards release arm64 bench profile soak sim mutants planted-bugs sim-mutants model faults fuzz
 
 help:
 	@echo "make demo      Show an election, a handover and failovers with three local Redis nodes"
 	@echo "make check     Run formatting checks, lints, unit tests and documentation tests (about a minute)"
 	@echo "make test      Run the tests that need no cluster; as root, install their prerequisites first"
 	@echo "make e2e       Test the image and charts on a local Kubernetes cluster (as root); CASES=chart- selects cases"
+	@echo "make dashboards  Check the dashboards and alerts in Chromium on real replicas, and redraw docs/pictures"
 	@echo "make soak      Run make test for hours, with the Java and C# samples and a bootstrapped Debian"
 	@echo "make charts    Generate the alert rules and dashboards from scripts/monitoring, and repack the charts"
 	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/"
@@ -40,6 +41,9 @@ test:
 # CASES (or ROWS) holds substrings of case names. `cargo test --test e2e -- --list` lists the names.
 e2e:
 	@scripts/test e2e $(CASES) $(ROWS)
+
+dashboards:
+	@scripts/dashboards
 
 release:
 	@scripts/release/make

@@ -69,7 +69,7 @@ def table() -> Visual:
     # Each column has its field in the merged results, its heading and its settings. Names have no fixed width, because
     # replicas differ only in the last characters of theirs.
     columns: list[tuple[str, str, Json]] = [
-        ("Value #A", "State", {"mappings": mappings(LOCK_STATES), "custom.cellOptions": filled, "custom.width": 215}),
+        ("Value #A", "State", {"mappings": mappings(LOCK_STATES), "custom.cellOptions": filled, "custom.width": 230}),
         ("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.minWidth": 140}),
         ("namespace", "Namespace", {**text, "custom.minWidth": 110}),
         ("holder", "Holder", {**text, "custom.minWidth": 240, "custom.wrapText": True, "custom.inspect": True}),

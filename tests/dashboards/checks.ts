@@ -1,0 +1,129 @@
+// Compares the dashboards and alerts with what a state expects.
+
+import assert from "node:assert/strict";
+import { colour, type Dashboard } from "./browser";
+import { type Alert, alerts } from "./prometheus";
+import type { Expected, State, Tile } from "./states";
+
+export type Arranged = State & Expected;
+type Panels = Awaited<ReturnType<Dashboard["read"]>>["panels"];
+
+// The defaults of --node-timeout and --renew-every, in seconds.
+const TIMEOUT = { Redis: 0.4, Lease: 3 };
+const RENEW_EVERY = { Redis: 2, Lease: 3 };
+const COLUMNS = [
+  "State",
+  "Lock",
+  "Namespace",
+  "Holder",
+  "Backend",
+  "Leader since",
+  "Extend latency",
+  "Elections (1 h)",
+  "Replicas",
+];
+
+const health = (state: Arranged): Tile => state.health ?? [`${state.kind} healthy`, "blue"];
+
+function seriesOf(panels: Panels, title: string) {
+  const panel = panels.find((panel) => panel.title.startsWith(title));
+  assert.ok(panel, `there is no panel "${title}"`);
+  return panel.series;
+}
+
+/** Returns the pending and firing alerts of a lock and of its backend. */
+export async function alertsOf({ lock }: State): Promise<Alert[]> {
+  return (await alerts()).filter(
+    ({ labels }) => labels.namespace === lock.namespace && (labels.lock ?? lock.name) === lock.name,
+  );
+}
+
+export async function checkAlerts(state: Arranged) {
+  const { firing, pending = [], kind } = state;
+  const active = await alertsOf(state);
+  assert.deepEqual(new Set(active.map(({ labels }) => labels.alertname)), new Set([firing ?? [], pending].flat()));
+  for (const { labels, annotations, state: phase } of active) {
+    if (labels.alertname === firing) assert.equal(phase, "firing");
+    if (kind === "Lease") assert.doesNotMatch(annotations.summary, /Redis/);
+  }
+}
+
+async function checkLatency(dashboard: Dashboard, state: Arranged, panels: Panels) {
+  const lines = Object.fromEntries(seriesOf(panels, "Extend latency history").map((line) => [line.name, line]));
+  const timeout = lines["request timeout"];
+  assert.deepEqual([timeout?.points.at(-1)?.value, colour(timeout.color)], [TIMEOUT[state.kind], "red"]);
+  assert.deepEqual(
+    Object.values(lines).filter(({ color }) => colour(color) === "red"),
+    [timeout],
+  );
+  if (state.failedExtend === undefined) return;
+  const tiles = (await dashboard.tiles("Extend latency")).map(([text, hue]) => [
+    text.replace(/[\d.]+( .?s)?$/, "N"),
+    hue,
+  ]);
+  const failed = state.failedExtend ? [["failed N", "orange"]] : [];
+  assert.deepEqual(tiles, [["average N", "blue"], ...failed, ["p99 N", "blue"]]);
+  const slowest = (name: string) => Math.max(0, ...(lines[name]?.points ?? []).map(({ value }) => value));
+  assert.equal(slowest("failed extends") >= TIMEOUT[state.kind], state.failedExtend, "a failed extend is drawn");
+  if (state.failedExtend) assert.ok(slowest("p99") >= TIMEOUT[state.kind], "the p99 includes the failed extend");
+}
+
+function checkGap(measured: number, kind: State["kind"], panels: Panels) {
+  const [drawn] = seriesOf(panels, "Time without a leader");
+  const seconds = Math.max(0, ...(drawn?.points ?? []).map(({ value }) => value));
+  // The drawn gap starts at the last extend before the crash, and the measured one includes the delay of polling.
+  const isClose = seconds > measured - 1 && seconds < measured + RENEW_EVERY[kind] + 1;
+  assert.ok(isClose, `a gap of ${measured} s is drawn as ${seconds} s`);
+}
+
+/** Checks Overview, whose rows must be expanded. */
+export async function checkOverview(dashboard: Dashboard, state: Arranged) {
+  const { errors, variables, panels } = await dashboard.read();
+  assert.deepEqual(errors, []);
+  assert.deepEqual([variables.namespace, variables.lock], [state.lock.namespace, state.lock.name]);
+  assert.deepEqual(await dashboard.tiles("Lock holder"), state.holder);
+  assert.deepEqual(await dashboard.tiles("Backend health"), [health(state)]);
+  const latest = seriesOf(panels, "Lock holder history")[0].points.at(-1)!;
+  assert.deepEqual([latest.text, colour(latest.color)], state.state);
+  if (!state.from) await checkLatency(dashboard, state, panels);
+  if (state.gap) checkGap(state.gap, state.kind, panels);
+  const graphs = panels.filter(({ type }) => type === "timeseries" || type === "piechart");
+  const green = graphs.filter(({ series }) => series.some(({ color }) => colour(color) === "green"));
+  assert.deepEqual(
+    green.map(({ title }) => title),
+    [],
+    "green has no meaning on these dashboards",
+  );
+}
+
+export async function checkFleet(dashboard: Dashboard, states: Arranged[]) {
+  assert.deepEqual((await dashboard.read()).errors, []);
+  const rows = await dashboard.table();
+  assert.deepEqual(Object.keys(rows[0]), COLUMNS);
+  assert.deepEqual(
+    rows
+      .flatMap(Object.values)
+      .filter((cell) => cell.text && cell.isCut)
+      .map((cell) => cell.text),
+    [],
+    "cut off",
+  );
+  assert.equal(rows.length, states.length);
+  for (const state of states) {
+    const { namespace, name } = state.lock;
+    const row = rows.find((row) => row.Namespace.text === namespace && row.Lock.text === name);
+    assert.ok(row, `${name} has no row`);
+    assert.deepEqual([name, row.State.text, colour(row.State.backgroundColor)], [name, ...state.state]);
+    assert.deepEqual([name, row.Backend.text, colour(row.Backend.color)], [name, ...health(state)]);
+    assert.ok((state.names ?? [""]).includes(row.Holder.text), `${name} has the holder "${row.Holder.text}"`);
+  }
+  assert.deepEqual([rows[0].State.text, rows.at(-1)!.State.text], ["Two leaders", "One leader"]);
+  const counts: [string, number, string][] = [
+    ["Two leaders", states.filter(({ state }) => state[0] === "Two leaders").length, "red"],
+    ["No leader", states.filter(({ state }) => state[0] === "No leader").length, "red"],
+    ["Unknown", states.filter(({ state }) => state[0].startsWith("Unknown")).length, "grey"],
+    ["Held by another elector", states.filter(({ state }) => state[0].startsWith("Held")).length, "orange"],
+    ["Unhealthy backend", states.filter(({ health }) => health && health[1] !== "grey").length, "orange"],
+  ];
+  for (const [title, count, hue] of counts) assert.deepEqual(await dashboard.tiles(title), [[`${count}`, hue]], title);
+}

@@ -1,0 +1,73 @@
+// The real replicas of one lock, which Prometheus scrapes with the labels of a PodMonitor.
+
+import type { ChildProcess } from "node:child_process";
+import type { Backend } from "./backends";
+import { eventually, freePort, run, setting, start, withMounts } from "./processes";
+import { setTarget, until } from "./prometheus";
+
+const binary = setting("REDLEADER_BIN");
+const POD_SUFFIXES = ["x2x4q", "k8m5n", "w6hzt"];
+
+export class Replica {
+  private readonly process: ChildProcess;
+  private readonly address: string;
+  private readonly control: string;
+
+  constructor(
+    readonly pod: string,
+    namespace: string,
+    port: number,
+    flags: string[],
+  ) {
+    this.address = `127.0.0.1:${port}`;
+    this.control = `@render-${port}`;
+    const command = [binary, "run", "--identity", pod, "--listen", this.address, "--control", this.control, ...flags];
+    this.process = start(`${namespace}-${pod}`, withMounts("mount --bind hosts /etc/hosts", command));
+    setTarget(this.address, { namespace, pod });
+  }
+
+  async reports(sample: RegExp): Promise<boolean> {
+    return sample.test(await (await fetch(`http://${this.address}/metrics`)).text());
+  }
+
+  leads = () => this.reports(/^redleader_is_leader\{.*\} 1$/m);
+  resign = (cooldown: string) => run(binary, "resign", "--for", cooldown, "--control", this.control);
+  stopScraping = () => setTarget(this.address);
+  crash = () => this.process.kill("SIGKILL");
+}
+
+export class Lock {
+  readonly replicas: Replica[] = [];
+  readonly selector: string;
+
+  constructor(
+    readonly namespace: string,
+    readonly name: string,
+  ) {
+    this.selector = `{namespace="${namespace}", lock="${name}"}`;
+  }
+
+  async addReplica(backend: Backend): Promise<Replica> {
+    const port = await freePort();
+    const pod = `${this.name}-7d9f8c6b5d-${POD_SUFFIXES[this.replicas.length]}`;
+    const replica = new Replica(pod, this.namespace, port, backend.flags(this.name));
+    this.replicas.push(replica);
+    return replica;
+  }
+
+  /** Waits for a leader that Prometheus has scraped this many times while it led. */
+  async leader(scrapes = 0): Promise<Replica> {
+    const leader = await eventually(`${this.name} has a leader`, 120, async () => {
+      for (const replica of this.replicas) if (await replica.leads().catch(() => false)) return replica;
+    });
+    const samples = `redleader_is_leader${this.selector.replace("}", `, pod="${leader.pod}"}`)}`;
+    if (scrapes > 0) await until(`sum_over_time(${samples}[1h]) >= ${scrapes}`);
+    return leader;
+  }
+
+  /** Starts replicas, and returns their leader once Prometheus has recorded it for a minute. */
+  async elect(backend: Backend, replicas = 2): Promise<Replica> {
+    for (let count = 0; count < replicas; count++) await this.addReplica(backend);
+    return this.leader(12);
+  }
+}

@@ -1,0 +1,161 @@
+// The states of a lock: how to bring each about, and what the dashboards and alerts must then show.
+
+import { apiServer, type Backend, redisNodes } from "./backends";
+import { Lock, type Replica } from "./lock";
+import { eventually } from "./processes";
+
+export type Colour = "blue" | "purple" | "red" | "orange" | "green" | "grey";
+export type Tile = [text: string, colour: Colour];
+
+export interface Expected {
+  /** The tiles of "Lock holder". */
+  holder: Tile[];
+  /** Fleet's column "State", and the end of "Lock holder history". */
+  state: Tile;
+  /** The names of which Fleet's column "Holder" shows one. */
+  names?: string[];
+  /** "Backend health", if the backend is not healthy. */
+  health?: Tile;
+  firing?: string;
+  /** Alerts that need only be pending, because their `for` of ten minutes is longer than this test. */
+  pending?: string[];
+  /** Whether the latency panels show a failed extend. Unset if that depends on timing. */
+  failedExtend?: boolean;
+  /** The measured time without a leader after a crash, in seconds. */
+  gap?: number;
+  /** The start of the dashboard's time range. */
+  from?: string;
+}
+
+export interface State {
+  name: string;
+  kind: "Redis" | "Lease";
+  lock: Lock;
+  arrange(): Promise<Expected>;
+}
+
+const leads = ({ pod }: Replica): Expected => ({
+  holder: [[pod, "blue"]],
+  state: ["One leader", "blue"],
+  names: [pod],
+});
+const only = (state: Tile): Expected => ({ holder: [state], state });
+const NO_LEADER: Expected = { ...only(["No leader", "red"]), firing: "RedleaderNoLeader" };
+
+function signal(backend: Backend, count: number, name: NodeJS.Signals) {
+  backend.servers.slice(0, count).forEach((server) => server.kill(name));
+}
+
+/** Returns the states that exist on both backends. `names` has a lock name for each. */
+function onBackend(kind: State["kind"], create: () => Promise<Backend>, names: string[]): State[] {
+  let healthy: Promise<Backend> | undefined;
+  const shared = () => (healthy ??= create());
+  const state = (name: string, namespace: string, arrange: (lock: Lock) => Promise<Expected>): State => {
+    const lock = new Lock(namespace, names.shift()!);
+    return { name, kind, lock, arrange: () => arrange(lock) };
+  };
+  return [
+    state("a first failed extend", `search-${kind.toLowerCase()}`, async (lock) => {
+      const backend = await create();
+      const leader = await lock.elect(backend, 1);
+      signal(backend, 2, "SIGSTOP");
+      await eventually("an extend fails", 60, () =>
+        leader.reports(/^redleader_extend_attempts_total.*no-quorum.* [1-9]/m),
+      );
+      signal(backend, 2, "SIGCONT");
+      return { ...leads(leader), failedExtend: true };
+    }),
+    state("a leader after a crash", "shop", async (lock) => {
+      (await lock.elect(await shared(), 3)).crash();
+      const crashed = Date.now();
+      const leader = await lock.leader();
+      return { ...leads(leader), failedExtend: false, gap: (Date.now() - crashed) / 1000 };
+    }),
+    state("no leader", kind === "Redis" ? "shop" : "media", async (lock) => {
+      await (await lock.elect(await shared(), 1)).resign("1h");
+      return NO_LEADER;
+    }),
+    state("two leaders", "media", async (lock) => {
+      // The replicas are configured with different backends.
+      await lock.elect(await shared(), 1);
+      await lock.addReplica(await create());
+      const pods = lock.replicas.map(({ pod }) => pod).sort();
+      const holder = pods.map((pod): Tile => [`Two leaders: ${pod}`, "red"]);
+      await eventually("both lead", 60, () => lock.replicas[1].leads());
+      return { holder, state: ["Two leaders", "red"], names: pods, firing: "RedleaderTwoLeaders" };
+    }),
+    state("the leader is not scraped", kind === "Redis" ? "shop" : "media", async (lock) => {
+      const { pod, stopScraping } = await lock.elect(await shared());
+      stopScraping();
+      return {
+        holder: [[`Unknown: ${pod} is not scraped`, "grey"]],
+        state: ["Unknown: leader not scraped", "grey"],
+        names: [pod],
+      };
+    }),
+    state("held by another elector", kind === "Lease" ? "shop" : "media", async (lock) => {
+      const [backend, elector] = [await shared(), `${lock.name}-5c6f7b8d94-p7r2v`];
+      await backend.contend(lock.name, elector);
+      await lock.addReplica(backend);
+      const held = { ...only(["Held by another elector", "orange"]), firing: "RedleaderHeldByAnotherElector" };
+      return kind === "Redis"
+        ? held
+        : { ...held, holder: [[`Held by another elector: ${elector}`, "orange"]], names: [elector] };
+    }),
+    state("all replicas are gone", "media", async (lock) => {
+      await lock.elect(await shared());
+      lock.replicas.forEach((replica) => replica.crash());
+      const gone = only(["Unknown: no replica reports", "grey"]);
+      // The time range begins after the last sample, as it does hours later with the default range.
+      return { ...gone, health: ["Unknown", "grey"], firing: "RedleaderReplicasGone", from: "now-1m" };
+    }),
+  ];
+}
+
+/** Returns a state in which the first `count` servers of a backend are killed. */
+function outage(
+  name: string,
+  kind: State["kind"],
+  lock: Lock,
+  count: number,
+  expected: (leader: Replica) => Expected,
+): State {
+  async function arrange() {
+    const backend = await (kind === "Redis" ? redisNodes() : apiServer());
+    const leader = await lock.elect(backend);
+    signal(backend, count, "SIGKILL");
+    return expected(leader);
+  }
+  return { name, kind, lock, arrange };
+}
+
+const NODE_ALERTS = ["RedleaderNodeDown", "RedleaderQuorumAtRisk"];
+
+// Alerts about a backend have no label `lock`, so each lock with a backend fault has its own namespace.
+export const states: State[] = [
+  ...onBackend("Redis", redisNodes, ["indexer", "my-app", "mailer", "encoder", "cart-cleanup", "uploader", "archiver"]),
+  ...onBackend("Lease", apiServer, [
+    "indexer",
+    "order-controller",
+    "feeds",
+    "billing",
+    "thumbnails",
+    "inventory",
+    "reports",
+  ]),
+  outage("a lost Redis node", "Redis", new Lock("payments", "payment-reconciler"), 1, (leader) => ({
+    ...leads(leader),
+    health: ["No spare Redis node", "orange"],
+    pending: NODE_ALERTS,
+  })),
+  outage("a lost quorum", "Redis", new Lock("staging", "my-app"), 2, () => ({
+    ...NO_LEADER,
+    health: ["No Redis quorum", "red"],
+    pending: NODE_ALERTS,
+  })),
+  outage("an API server outage", "Lease", new Lock("platform", "dns-controller"), 1, () => ({
+    ...NO_LEADER,
+    health: ["Lease unavailable", "red"],
+    pending: ["RedleaderNodeDown"],
+  })),
+];
