@@ -17,6 +17,8 @@ use crate::random;
 use redleader_core::name::LockName;
 use redleader_core::reply::Kind;
 
+const COLUMNS: [&str; 7] = ["IDENTITY", "ROLE", "PRIORITY", "ZONE", "VERSION", "UPTIME", "NOT CAMPAIGNING"];
+
 /// Asks the replicas through the Redis nodes, and exits with 0 if at least one node delivered the request.
 pub async fn replicas(config: ReplicasConfig) -> CommandOutput {
     let ReplicasConfig { target, output } = config;
@@ -27,7 +29,7 @@ pub async fn replicas(config: ReplicasConfig) -> CommandOutput {
         Ok(number) => list(&target.lock, &target.nodes, number).await,
         Err(error) => return CommandOutput::without_nodes(&error),
     };
-    listing.replicas.sort_by_key(|replica| (replica.role == "standby", replica.rank, replica.identity.clone()));
+    listing.replicas.sort_by_key(|replica| (replica.role == "standby", replica.identity.clone()));
     let was_asked = listing.failures.len() < target.nodes.len();
     let code = if was_asked { ExitCode::Success } else { ExitCode::Degraded };
     match output {
@@ -37,12 +39,10 @@ pub async fn replicas(config: ReplicasConfig) -> CommandOutput {
 }
 
 fn on_lease(lease: &LeaseLock) -> Lines {
-    let namespace = &lease.namespace;
+    let command = format!("kubectl get pods -n {}", lease.namespace);
     Lines::from_iter([
         "a Lease records only its holder, so list the workload's pods instead:".to_owned(),
-        format!(
-            "  kubectl get pods -n {namespace} -l app.kubernetes.io/instance=RELEASE -L redleader.dev/role -o wide"
-        ),
+        format!("  {command} -l app.kubernetes.io/instance=RELEASE -L redleader.dev/role -o wide"),
         "RELEASE is the name of the Helm release; without Helm, use the labels of your pods".to_owned(),
     ])
 }
@@ -51,31 +51,20 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
     let Listing { replicas, unanswered, failures } = listing;
     let mut out = Lines::default();
     if !replicas.is_empty() {
-        table(
-            &mut out,
-            ["IDENTITY", "ROLE", "PRIORITY", "ZONE", "VERSION", "UPTIME", "NOT CAMPAIGNING"],
-            replicas.iter().map(row),
-        );
+        table(&mut out, COLUMNS, replicas.iter().map(row));
         out.push("");
     }
     if was_asked {
         let ready = replicas.iter().filter(|replica| replica.role == "standby" && replica.not_campaigning.is_none());
-        out.push(format_args!(
-            "{lock}: {} answered; {} can take over",
-            count(replicas.len(), "replica"),
-            count(ready.count(), "standby")
-        ));
+        let (answered, ready) = (count(replicas.len(), "replica"), count(ready.count(), "standby"));
+        out.push(format_args!("{lock}: {answered} answered; {ready} can take over"));
     } else {
         out.push(format_args!("{lock}: the replicas are unknown, because no Redis node could be asked"));
     }
     if *unanswered > 0 {
         let causes = "an older version, a stalled process, or a missing ACL permission +publish";
-        wrap(
-            &mut out,
-            "",
-            "  ",
-            &format!("{} did not answer, because of {causes}", count(*unanswered, "other replica")),
-        );
+        let silent = count(*unanswered, "other replica");
+        wrap(&mut out, "", "  ", &format!("{silent} did not answer, because of {causes}"));
     }
     for (node, failure) in failures {
         wrap(&mut out, "", "  ", &format!("{node}: {}", explain(lock, failure)));
@@ -84,17 +73,12 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
 }
 
 fn row(replica: &ReplicaInfo) -> [String; 7] {
-    let ReplicaInfo { identity, role, rank, zone, version, uptime_ms, not_campaigning } = replica.clone();
+    let ReplicaInfo { identity, role, priority, zone, version, uptime_ms, not_campaigning } = replica.clone();
     // Two units are enough, as in kubectl's column AGE.
     let uptime = humantime::format_duration(Duration::from_secs(uptime_ms / 1000)).to_string();
     let uptime = uptime.split(' ').take(2).collect();
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-    [identity, role, priority(rank), or_dash(zone), version, uptime, or_dash(not_campaigning)]
-}
-
-/// Names a rank. Only a list of three or more preferred zones produces ranks below `low`.
-fn priority(rank: u8) -> String {
-    ["high", "medium", "low"].get(usize::from(rank)).map_or_else(|| format!("low-{}", rank - 2), ToString::to_string)
+    [identity, role, priority, or_dash(zone), version, uptime, or_dash(not_campaigning)]
 }
 
 fn explain(lock: &LockName, failure: &Failure) -> String {
@@ -109,22 +93,14 @@ fn explain(lock: &LockName, failure: &Failure) -> String {
 }
 
 fn json(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
-    let replica = |replica: &ReplicaInfo| {
-        json!({
-            "identity": replica.identity,
-            "role": replica.role,
-            "priority": priority(replica.rank),
-            "zone": replica.zone,
-            "version": replica.version,
-            "uptimeMs": replica.uptime_ms,
-            "notCampaigning": replica.not_campaigning,
-        })
+    let error = |(node, failure): &(String, Failure)| {
+        let message = explain(lock, failure);
+        json!({"node": node, "error": failure.kind.as_str(), "message": message})
     };
-    let error = |(node, failure): &(String, Failure)| json!({"node": node, "error": failure.kind.as_str(), "message": explain(lock, failure)});
     Lines::json(&json!({
         "schema": 1,
         "lock": lock.as_str(),
-        "replicas": was_asked.then(|| listing.replicas.iter().map(replica).collect::<Vec<_>>()),
+        "replicas": was_asked.then_some(&listing.replicas),
         "unanswered": listing.unanswered,
         "nodeErrors": listing.failures.iter().map(error).collect::<Vec<_>>(),
     }))

@@ -27,24 +27,30 @@ impl Describe for Description {
         ReplicaInfo {
             identity: self.identity.to_string(),
             role: role.as_str().to_owned(),
-            rank: self.rank,
+            priority: priority(self.rank),
             zone: self.zone.as_deref().map(str::to_owned),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             uptime_ms: millis(now.since(self.started)),
-            not_campaigning: self.not_campaigning(&leadership, now),
+            not_campaigning: self.watch.not_campaigning(&leadership, now),
         }
     }
 }
 
-impl Description {
-    fn not_campaigning(&self, leadership: &Leadership, now: Moment) -> Option<String> {
+/// Names a rank. Only a list of three or more preferred zones produces ranks below `low`.
+fn priority(rank: u8) -> String {
+    ["high", "medium", "low"].get(usize::from(rank)).map_or_else(|| format!("low-{}", rank - 2), ToString::to_string)
+}
+
+impl Watch {
+    /// Returns the reason why this replica would not take over a free lock, if there is one.
+    pub(crate) fn not_campaigning(&self, leadership: &Leadership, now: Moment) -> Option<String> {
         if leadership.draining {
             Some("this replica is draining".to_owned())
         } else if leadership.belief(now).is_some() {
             None
         } else if leadership.work.is_some() {
             Some("the work of its last leadership has not stopped".to_owned())
-        } else if let Some(cooldown @ StandBack::Barred(_)) = self.watch.stand_back() {
+        } else if let Some(cooldown @ StandBack::Barred(_)) = self.stand_back() {
             Some(cooldown.to_string())
         } else if leadership.app_healthy == Some(false) {
             Some("the app is not healthy".to_owned())

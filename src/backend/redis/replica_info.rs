@@ -4,13 +4,14 @@ use std::fmt::{self, Debug, Display};
 
 /// The state of one replica, as `redleader replicas` lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "program", derive(serde::Serialize), serde(rename_all = "camelCase"))]
 pub struct ReplicaInfo {
     /// The replica's identity.
     pub identity: String,
     /// `leader`, `stepping-down` or `standby`.
     pub role: String,
-    /// The number of priorities above the replica's.
-    pub rank: u8,
+    /// `high`, `medium`, `low`, `low-1` and so on.
+    pub priority: String,
     /// The replica's zone, if it is known.
     pub zone: Option<String>,
     /// The version of redleader.
@@ -36,7 +37,7 @@ impl ReplicaInfo {
         Some(Self {
             identity: optional(fields.next()?)?,
             role: fields.next()?.to_owned(),
-            rank: fields.next()?.parse().ok()?,
+            priority: fields.next()?.to_owned(),
             zone: optional(fields.next()?),
             version: fields.next()?.to_owned(),
             uptime_ms: fields.next()?.parse().ok()?,
@@ -48,10 +49,10 @@ impl ReplicaInfo {
 /// Formats one line of tab-separated fields.
 impl Display for ReplicaInfo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { identity, role, rank, zone, version, uptime_ms, not_campaigning } = self;
+        let Self { identity, role, priority, zone, version, uptime_ms, not_campaigning } = self;
         let zone = zone.as_deref().unwrap_or_default();
         // Only the reason is free text, because it can contain the path of a socket.
         let reason = not_campaigning.as_deref().unwrap_or_default().replace(['\t', '\n'], " ");
-        write!(f, "{identity}\t{role}\t{rank}\t{zone}\t{version}\t{uptime_ms}\t{reason}")
+        write!(f, "{identity}\t{role}\t{priority}\t{zone}\t{version}\t{uptime_ms}\t{reason}")
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use redleader_core::backend_kind::BackendKind;
-use redleader_core::leadership::{Leadership, NodeView, StandBack, Vote};
+use redleader_core::leadership::{Leadership, NodeView, Vote};
 
 use crate::clock::Moment;
 use crate::driver::history::Change;
@@ -86,9 +86,7 @@ impl<'a> Sections<'a> {
     /// Renders this replica's role. A replica does not track the others, so only a standby knows that one exists.
     fn replica(&self) -> String {
         let (leadership, watch) = (&self.leadership, &self.endpoints.watch);
-        let may_campaign = !leadership.draining
-            && leadership.app_healthy != Some(false)
-            && !matches!(watch.stand_back(), Some(StandBack::Barred(_)));
+        let may_campaign = watch.not_campaigning(leadership, self.now).is_none();
         let role = match leadership.belief(self.now) {
             Some(_) => badge("good", "Holds the lock"),
             None if may_campaign && self.reaches_quorum() && self.voters() >= leadership.quorum => {

@@ -408,11 +408,11 @@ fn random_greetings_are_parsed_or_rejected() {
 
 #[test]
 fn random_descriptions_of_replicas_are_parsed_or_rejected() {
-    let fields = (identities(), any::<u8>(), any::<u64>(), string_regex("[^\t\n]{1,40}").unwrap(), edits());
-    check_random("descriptions of replicas", 2_000, &fields, |(identity, rank, uptime_ms, reason, edit)| {
-        let line = format!("{identity}\tstandby\t{rank}\t\t9.0.0\t{uptime_ms}\t{reason}\ta later field");
+    let fields = (identities(), any::<u64>(), string_regex("[^\t\n]{1,40}").unwrap(), edits());
+    check_random("descriptions of replicas", 2_000, &fields, |(identity, uptime_ms, reason, edit)| {
+        let line = format!("{identity}\tstandby\tlow\t\t9.0.0\t{uptime_ms}\t{reason}\ta later field");
         let replica = entries::replica_info(&line).unwrap();
-        assert_eq!((replica.identity, replica.rank, replica.zone), (identity, rank, None));
+        assert_eq!((replica.identity, replica.priority.as_str(), replica.zone), (identity, "low", None));
         assert_eq!((replica.uptime_ms, replica.not_campaigning), (uptime_ms, Some(reason)));
         entries::replica_info(&String::from_utf8_lossy(&edited(&line, edit)));
     });
