@@ -21,8 +21,12 @@ pub const CASES: &[Case] = &[
         runs_restricted,
         "the image is small, and runs with a read-only root, no capability, any user id, and 16 MiB of memory",
     ),
-    Case::new("image-dist", from_dist, "the image and chart in dist/ elect a leader on both backends")
-        .in_stage(Stage::Released),
+    Case::new(
+        "image-dist",
+        from_dist,
+        "the image and chart in dist/ elect a leader on both backends, also with the proxy",
+    )
+    .in_stage(Stage::Released),
 ];
 
 /// A pod with only the image. Its Redis nodes are unreachable, which must not make it exit.
@@ -80,14 +84,19 @@ fn from_dist(cluster: &Cluster) {
         Command::new("sha256sum").args(["-c", "SHA256SUMS"]).current_dir(&dist).output().expect("sha256sum runs"),
     );
     script("cluster", &["import", &file("-image.tar").to_string_lossy(), "localhost/released"]);
-    for (name, lock) in [("dist-nodes", "nodes.count=3"), ("dist-lease", "lease.enabled=true")] {
-        let release = Release::new(cluster, name, &["image.repository=localhost/released", "image.tag=", lock]);
+    for (name, values) in [
+        ("dist-nodes", "proxy.enabled=false"),
+        ("dist-nodes-proxy", "proxy.enabled=true"),
+        ("dist-lease-proxy", "proxy.enabled=true,lease.enabled=true"),
+    ] {
+        let release = Release::new(cluster, name, &["image.repository=localhost/released", "image.tag=", values]);
         must_succeed("helm install", release.put("install", &file(".tgz"), &["--set=app.port=8080"]));
         let leader = release.settle(3);
         assert_eq!(release.wait_serving(&release.service()), leader);
         let pod = release.pod(&leader).expect("the object exists");
         assert_eq!(pod["spec"]["initContainers"][0]["image"], format!("localhost/released:{version}"));
         release.hand_over(&leader);
+        assert_ne!(release.wait_serving(&release.service()), leader);
         release.uninstall();
     }
     for chart in ["injector", "monitoring", "lib"] {
