@@ -29,7 +29,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use crate::cluster::{Cluster, HOST};
 use crate::release::LONG;
 use test_support::Rng;
-use test_support::wait::be_slow;
+use test_support::wait::{be_slow, eventually};
 
 /// The port of the cluster's API server.
 pub const API_PORT: u16 = 6443;
@@ -142,9 +142,11 @@ impl ApiProxy {
         [a, b, c, d]
     }
 
-    /// Sets the current fault.
+    /// Sets the current fault. When it ends [`ApiFault::Refused`], it waits until the port is open again.
     pub fn set(&self, fault: ApiFault) {
-        self.fault.send_replace(fault);
+        if self.fault.send_replace(fault) == ApiFault::Refused && fault != ApiFault::Refused {
+            eventually("the proxy listens", LONG, || std::net::TcpStream::connect((HOST, self.port)).ok());
+        }
     }
 
     /// Applies `action` to the next request with this method. Waits for that request, and returns its arrival time.
