@@ -44,6 +44,7 @@ impl World {
     /// Removes the holder, as a release does.
     pub fn clear_holder(&mut self) {
         let Object { uid, version, content } = self.server.get().unwrap();
+        self.cleared_token = Some(content.token);
         self.server.replace(Some(uid), version, Entry { holder: None, ..content }).unwrap();
         self.notify_watches();
     }

@@ -114,6 +114,8 @@ pub struct World {
     pub disturbed_until: u64,
     /// The time until which two leaders are expected, because the holder was cleared.
     pub excused_until: u64,
+    /// The token of the cleared holder. The response that elects it may arrive after its successor's.
+    pub cleared_token: Option<u64>,
     measured_from: u64,
     longest_gap: u64,
 }
@@ -160,6 +162,7 @@ impl World {
             write_sent_at: 0,
             disturbed_until: 0,
             excused_until: 0,
+            cleared_token: None,
             measured_from: 0,
             longest_gap: 0,
         }
@@ -360,8 +363,9 @@ impl World {
                     slot.leads_until = belief.map_or(0, |belief| when(belief.deadline));
                 }
                 if let Some(token) = turn.elected {
-                    ensure(token > self.token, || format!("token {token} after token {}", self.token))?;
-                    (self.token, self.leaderships) = (token, self.leaderships + 1);
+                    let is_overtaken = token < self.token && self.cleared_token == Some(token);
+                    ensure(token > self.token || is_overtaken, || format!("token {token} after token {}", self.token))?;
+                    (self.token, self.leaderships) = (token.max(self.token), self.leaderships + 1);
                 }
                 self.released.extend(turn.released);
                 let ready_until = belief.filter(|it| it.over(now).is_none()).map_or(0, |it| when(it.work_until));
