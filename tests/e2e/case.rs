@@ -50,7 +50,7 @@ pub enum Stage {
     Together,
     /// Changes admission for all namespaces.
     Admission,
-    /// Compares times on a Lease, which the CPU load of other cases would distort.
+    /// Depends on the timers of host processes on a Lease, which the CPU load of starting pods would distort.
     Trials,
     /// Makes etcd reject all writes.
     Etcd,

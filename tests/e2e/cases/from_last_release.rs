@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::caller::{CallLog, Caller};
-use crate::case::Case;
+use crate::case::{Case, Stage};
 use crate::cluster::{Cluster, IMAGE, must_succeed};
 use crate::gitops::sync;
 use crate::release::{LONG, Release, chart};
@@ -33,7 +33,8 @@ pub const CASES: &[Case] = &[
         "upgrade-lease-record",
         lease::both_directions,
         "4e8cfcd and this build read each other's held, released and reserved Lease",
-    ),
+    )
+    .in_stage(Stage::Trials),
     Case::new("upgrade-values", values::still_accepted, "the charts still accept every value of 4e8cfcd"),
 ];
 

@@ -20,7 +20,8 @@ pub const CASES: &[Case] = &[
         "lease-client-go",
         client_go::every_fault,
         "alongside real client-go, the only overlaps are those that docs/guides/lease-backend.md attributes to client-go",
-    ),
+    )
+    .in_stage(Stage::Trials),
     Case::new(
         "lease-rollout",
         client_go::rollout,
