@@ -104,7 +104,10 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
     );
     for (to, chart, image) in [("to this version", chart(), IMAGE), ("back", old.to_owned(), from.image)] {
         release.values.push(tag(image));
-        let seen = record_calls(&release, || {
+        // A leader of 0.2.0 can lose the lock without notice while the Redis nodes are replaced, and gets requests until
+        // its next probe: see docs/guides/upgrading.md. The logs must still show one leader at a time.
+        let start_caller = if image == FIRST.image { Caller::unchecked } else { Caller::start };
+        let seen = record_calls(&release, start_caller, || {
             must_succeed("helm upgrade", release.put("upgrade", &chart, &[]));
             rolled_out(&release, image);
         });
@@ -127,7 +130,7 @@ fn gitops_upgrade(cluster: &Cluster) {
     sync(&release, &first);
     release.settle(3);
     release.values.extend([tag(IMAGE), "mode=label".into()]);
-    let seen = record_calls(&release, || {
+    let seen = record_calls(&release, Caller::start, || {
         sync(&release, &chart());
         rolled_out(&release, IMAGE);
     });
@@ -142,9 +145,9 @@ fn gitops_upgrade(cluster: &Cluster) {
 }
 
 /// Calls the Service from one second before an action until the next leader answers.
-fn record_calls(release: &Release<'_>, inject: impl FnOnce()) -> CallLog {
+fn record_calls(release: &Release<'_>, start_caller: fn(&str) -> Caller, inject: impl FnOnce()) -> CallLog {
     release.wait_serving(&release.service());
-    let caller = Caller::start(&release.service());
+    let caller = start_caller(&release.service());
     let_time_pass("baseline calls", Duration::from_secs(1));
     inject();
     release.settle(3);
