@@ -43,13 +43,11 @@ function series(panel: VizPanel) {
       .map((field) => ({
         name: getFieldDisplayName(field, frame, frames),
         color: getFieldSeriesColor(field, config.theme2).color,
-        points: field.values
-          .filter(Number.isFinite)
-          .map((value: number) => ({
-            value,
-            text: formattedValueToString(field.display!(value)),
-            color: field.display!(value).color!,
-          })),
+        points: field.values.filter(Number.isFinite).map((value: number) => ({
+          value,
+          text: formattedValueToString(field.display!(value)),
+          color: field.display!(value).color!,
+        })),
       })),
   );
 }
