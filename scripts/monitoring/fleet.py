@@ -65,14 +65,14 @@ def table() -> Visual:
                         for name in ("Cluster", "Namespace", "Lock"))
     url = "/d/redleader-overview?${__url_time_range}&var-datasource=${datasource}" + selection
     filled = {"type": "color-background", "mode": "basic"}
-    text, number = {"unit": "string"}, {"custom.filterable": False}
-    # Each column has its field in the merged results, its heading and its settings. Names have no fixed width, because
-    # replicas differ only in the last characters of theirs.
+    text, number = {"unit": "string", "custom.wrapText": True}, {"custom.filterable": False}
+    # Each column has its field in the merged results, its heading and its settings. Names wrap, because replicas differ
+    # only in the last characters of theirs. The widths fit a window of 1440 pixels.
     columns: list[tuple[str, str, Json]] = [
         ("Value #A", "State", {"mappings": mappings(LOCK_STATES), "custom.cellOptions": filled, "custom.width": 230}),
-        ("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.minWidth": 140}),
-        ("namespace", "Namespace", {**text, "custom.minWidth": 110}),
-        ("holder", "Holder", {**text, "custom.minWidth": 240, "custom.wrapText": True, "custom.inspect": True}),
+        ("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.width": 160}),
+        ("namespace", "Namespace", {**text, "custom.width": 120}),
+        ("holder", "Holder", {**text, "custom.minWidth": 200, "custom.inspect": True}),
         ("Value #C", "Backend", {"mappings": mappings(BACKEND_STATES), "noValue": "Unknown",
                                  "custom.cellOptions": {"type": "color-text"}, "custom.width": 170}),
         ("Value #D", "Leader since", {**number, "unit": "dateTimeFromNow", "custom.width": 150}),

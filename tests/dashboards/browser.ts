@@ -112,12 +112,13 @@ export class Dashboard {
           const range = document.createRange();
           range.selectNodeContents(document.createTreeWalker(cell, NodeFilter.SHOW_TEXT).nextNode() ?? cell);
           const [text, box] = [range.getBoundingClientRect(), cell.getBoundingClientRect()];
+          const right = Math.min(box.right, row.parentElement!.getBoundingClientRect().right);
           const { color, backgroundColor } = getComputedStyle(cell);
           return {
             text: cell.innerText,
             color,
             backgroundColor,
-            isCut: text.left < box.left || text.right > box.right || text.bottom > box.bottom,
+            isCut: text.left < box.left || text.right > right || text.bottom > box.bottom,
           };
         }),
       ),
