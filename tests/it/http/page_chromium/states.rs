@@ -58,7 +58,9 @@ fn on_lease(api: &FakeKubernetes, timers: Timers, pod: &str) -> ReplicaOptions {
 
 fn assert_unknown_after_signals(backend: &str, timers: Timers, [leader, standby]: [Replica; 2]) {
     let browser = Browser::start();
-    for (role, replica) in [("standby", &standby), ("leader", &leader)] {
+    // A standby's page counts down the key's TTL. It then waits 1 s for a lock check, and Chromium delays the timers of
+    // a background tab by up to 1 s.
+    for (role, replica, validity) in [("standby", &standby, timers.ttl), ("leader", &leader, timers.valid)] {
         let tabs = two_tabs(&browser, replica);
         let assert_unknown_after = |signal: &str, send: &dyn Fn()| {
             tabs.iter().for_each(|tab| shows(tab, "#who", "app-0 leads"));
@@ -67,7 +69,7 @@ fn assert_unknown_after_signals(backend: &str, timers: Timers, [leader, standby]
             tabs.iter().for_each(|tab| shows(tab, "title", SILENT));
             let (what, took) =
                 (format!("status page of a {role} on {backend}: unknown after {signal}"), boot_ms() - sent);
-            timers.assert_within(&what, took, timers.valid + 2000);
+            timers.assert_within(&what, took, validity + 2000);
             figure(&what, &format!("{took} ms, at a TTL of {} ms", timers.ttl));
             for tab in &tabs {
                 assert_eq!(tab.text("#who"), SILENT);
