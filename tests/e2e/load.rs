@@ -65,6 +65,10 @@ pub struct Tally {
     pub requests: usize,
     /// Number of failed requests, by error.
     pub errors: BTreeMap<String, usize>,
+    /// The largest number of outages that one caller saw. An outage is a series of consecutive failed requests.
+    pub outages: usize,
+    /// The time at which the first request failed, in milliseconds of the boot clock.
+    pub first_failure: Option<u64>,
     /// Number of repeated executions.
     pub duplicated: usize,
     /// Number of executions that ran while another pod worked, or after a newer leader had started to.
@@ -112,12 +116,12 @@ impl Load {
     /// Stops calling, and compares the requests with the apps' logs. Asserts that no request ran twice.
     #[track_caller]
     pub fn finish(self) -> Tally {
-        let requests: Vec<Request> = self.callers.into_iter().flat_map(|(caller, _)| caller.finish()).collect();
-        let by_id: HashMap<u64, &Request> = requests.iter().map(|request| (request.id, request)).collect();
+        let callers: Vec<Vec<Request>> = self.callers.into_iter().map(|(caller, _)| caller.finish()).collect();
+        let by_id: HashMap<u64, &Request> = callers.iter().flatten().map(|request| (request.id, request)).collect();
         let logs = self.logs.finish();
         let mut executions: Vec<Execution<'_>> = logs.iter().flat_map(executions).collect();
         executions.retain(|execution| by_id.contains_key(&execution.id));
-        let tally = Tally::new(&by_id, &executions);
+        let tally = Tally::new(&callers, &by_id, &executions);
         assert_safe!(tally.duplicated == 0, "requests ran twice: {tally}");
         // The runtime may not have written the last lines yet, but a missing log would hide an overlap.
         let succeeded = tally.requests - tally.failed();
@@ -127,11 +131,12 @@ impl Load {
 }
 
 impl Tally {
-    fn new(requests: &HashMap<u64, &Request>, executions: &[Execution<'_>]) -> Self {
+    fn new(callers: &[Vec<Request>], requests: &HashMap<u64, &Request>, executions: &[Execution<'_>]) -> Self {
         let mut errors = BTreeMap::new();
         for error in requests.values().filter_map(|request| request.error.clone()) {
             *errors.entry(error).or_default() += 1;
         }
+        let failures = requests.values().filter(|request| request.error.is_some());
         let mut ids: Vec<u64> = executions.iter().map(|execution| execution.id).collect();
         ids.sort_unstable();
         ids.dedup();
@@ -146,6 +151,8 @@ impl Tally {
         Self {
             requests: requests.len(),
             errors,
+            outages: callers.iter().map(|requests| outages(requests)).max().unwrap_or_default(),
+            first_failure: failures.map(|request| request.ended).min(),
             duplicated: executions.len() - ids.len(),
             overlapping: overlapping.len(),
             violation: violation.map(|execution| format!("{execution:?}")),
@@ -172,8 +179,14 @@ impl fmt::Display for Tally {
         let Self { requests, duplicated, overlapping, .. } = self;
         write!(f, "{requests} requests, {} failed, {duplicated} duplicated, {overlapping} overlapping", self.failed())?;
         write!(f, ", pause {:.2} s, slowest {:.2} s", self.pause.as_secs_f64(), self.slowest.as_secs_f64())?;
-        if self.errors.is_empty() { Ok(()) } else { write!(f, ", {:?}", self.errors) }
+        if self.errors.is_empty() { Ok(()) } else { write!(f, ", outages {}, {:?}", self.outages, self.errors) }
     }
+}
+
+/// Counts the series of consecutive failures in one caller's requests.
+fn outages(requests: &[Request]) -> usize {
+    let series = requests.chunk_by(|first, next| first.error.is_some() == next.error.is_some());
+    series.filter(|series| series[0].error.is_some()).count()
 }
 
 /// Parses the lines `start ID TOKEN MICROSECONDS` and `end ID TOKEN MICROSECONDS`.

@@ -6,6 +6,7 @@ mod servers;
 mod switch;
 
 use crate::case::{Case, Stage};
+use crate::release::ONE_NODE;
 use handovers::{LEASE, REDIS, all_events};
 use servers::Server::{Go, NodeJs};
 
@@ -33,10 +34,16 @@ pub const CASES: &[Case] = &[
     )
     .soak_only(),
     Case::new(
-        "proxy-switch",
-        switch::on_and_off,
-        "turning the proxy on or off in one upgrade or rollback costs about as much as a rollout without it",
+        "proxy-switch-redis",
+        |cluster| switch::on_and_off(cluster, ("redis", ONE_NODE), Go),
+        "turning the proxy on or off on Redis nodes fails requests in one handover, as the best rollout without it does",
     ),
+    Case::new(
+        "proxy-switch-lease",
+        |cluster| switch::on_and_off(cluster, LEASE, NodeJs),
+        "turning the proxy on or off on a Lease fails requests in one handover, as the best rollout without it does",
+    )
+    .soak_only(),
     Case::new("proxy-wrap", handovers::wrapped, "no request to a wrapped server fails or overlaps in a handover"),
     Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most two requests"),
     Case::new(

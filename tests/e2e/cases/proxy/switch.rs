@@ -1,59 +1,114 @@
-//! Turns the proxy on and off under load, and compares the cost with rollouts without it.
+//! Turns the proxy on and off under load by the guide's steps, and compares the cost with rollouts without it.
 
+use std::process::Command;
 use std::time::Duration;
 
-use super::handovers::{DELETE, Event, PORT, PROXY, RESIGN, ROLLBACK, ROLLOUT, under_load, upgrade};
-use super::servers::Server;
+use super::handovers::{Backend, DELETE, Event, PORT, PROXY, RESIGN, ROLLBACK, ROLLOUT, under_load, upgrade};
+use super::servers::{Server, steady};
 use crate::cluster::Cluster;
-use crate::load::{CALLERS, INTERVAL};
-use crate::release::ONE_NODE;
+use crate::load::{CALLERS, INTERVAL, Tally};
+use crate::release::Release;
+use crate::repeated::Repeated;
 use crate::witness::Witness;
 use test_support::figures::figure;
+use test_support::wait::boot_ms;
 use test_support::{Scale, scale};
 
-const ON: Event = ("upgrade that turns the proxy on", |release, _| upgrade(release, PROXY));
+const ON: Event = ("upgrade that turns the proxy on", |release, _| {
+    delete_leader_last(release);
+    upgrade(release, PROXY)
+});
+const BACK_ON: Event = ("rollback that turns the proxy on", |release, leader| {
+    delete_leader_last(release);
+    ROLLBACK.1(release, leader)
+});
 const OFF: Event = ("upgrade that turns the proxy off", |release, _| upgrade(release, "proxy.enabled=false"));
-const BACK_ON: Event = ("rollback that turns the proxy on", ROLLBACK.1);
 const BACK_OFF: Event = ("rollback that turns the proxy off", ROLLBACK.1);
 
 /// The period of the readiness probe, by which two handovers without the proxy can differ.
 const PROBE_PERIOD: Duration = Duration::from_secs(1);
 
-pub fn on_and_off(cluster: &Cluster) {
-    let mut release = Server::Go.release(cluster, "proxy-switch", &[PORT, ONE_NODE]);
+pub fn on_and_off(cluster: &Cluster, (backend, value): Backend, server: Server) {
+    let mut release = server.release(cluster, &format!("proxy-switch-{backend}"), &[PORT, value]);
     let witness = Witness::start(cluster, &release.name, "redleader");
     release.install();
-    let mut measure = |event: &Event| {
-        let tally = under_load(&mut release, event);
-        figure(&format!("proxy-switch x {}", event.0), &tally.to_string());
-        tally
-    };
     // Control: without the proxy, kept connections stay with the former leader, and the check must detect that.
-    let control = measure(&RESIGN);
+    let control = measure(&mut release, &RESIGN);
     assert!(control.overlapping > 0 && control.failed() > 0, "{control}");
 
-    let (rounds, switches): (usize, &[Event]) = match scale() {
-        Scale::Ci => (1, &[ON, OFF]),
-        Scale::Soak => (3, &[ON, OFF, BACK_ON, BACK_OFF]),
+    // One sample on a host that runs other cases can differ from the next by more than the median of several.
+    let (rounds, tolerance, switches): (usize, usize, &[Event]) = match scale() {
+        Scale::Ci => (1, 3, &[ON, OFF]),
+        Scale::Soak => (9, 1, &[ON, OFF, BACK_ON, BACK_OFF]),
     };
-    let mut failed = vec![Vec::new(); 1 + switches.len()];
+    let (mut rollouts, mut failed) = (Vec::new(), vec![Vec::new(); switches.len()]);
     for _ in 0..rounds {
         if scale() == Scale::Soak {
-            measure(&DELETE);
+            measure(&mut release, &DELETE);
         }
-        for (counts, event) in failed.iter_mut().zip([ROLLOUT].iter().chain(switches)) {
-            counts.push(measure(event).failed());
+        rollouts.push(measure(&mut release, &ROLLOUT).failed());
+        for (counts, event) in failed.iter_mut().zip(switches) {
+            counts.push(check_switch(&mut release, event).failed());
         }
     }
     release.uninstall();
     witness.finish().assert_clean("turning the proxy on and off, by the logs");
 
-    // Any rollout has up to three handovers, because an old pod may take over. A Service whose target port does not
-    // suit all pods fails for the whole rollout, which exceeds this bound several times.
     let margin = CALLERS * usize::try_from(PROBE_PERIOD.as_millis() / INTERVAL.as_millis()).expect("a small number");
-    failed.iter_mut().for_each(|counts| counts.sort_unstable());
-    for (counts, (event, _)) in failed[1..].iter().zip(switches) {
-        let is_comparable = counts[rounds / 2] <= 3 * (failed[0][rounds / 2] + margin);
-        assert!(is_comparable, "{event}: {counts:?} failed, and {:?} in a rollout without the proxy", failed[0]);
+    let rollout = median(rollouts);
+    for (counts, (event, _)) in failed.into_iter().zip(switches) {
+        let cost = median(counts);
+        let comparison = format!("a median of {cost} requests failed, and {rollout} in a rollout without the proxy");
+        figure(&format!("{} x {event}", release.name), &comparison);
+        assert!(cost <= tolerance * (rollout + margin), "{event}: {comparison}");
     }
+}
+
+/// Runs the guide's command, so that the leader can hand over only to a pod with the proxy.
+fn delete_leader_last(release: &Release<'_>) {
+    let selector = format!("app.kubernetes.io/instance={},redleader.dev/role=leader", release.name);
+    let cost = "controller.kubernetes.io/pod-deletion-cost=1000";
+    release.cluster.kubectl(&["annotate", "pod", "-n", &release.name, "-l", &selector, cost]);
+}
+
+/// Asserts that requests fail only in one handover, which is the least that a rollout without the proxy costs.
+fn check_switch(release: &mut Release<'_>, event: &Event) -> Tally {
+    let leader = release.cluster.getter(&release.pod_path(&steady(release, 3)));
+    let last_seen_undeleted = Repeated::start(Duration::from_millis(100), move |last: &mut u64| {
+        let asked = boot_ms();
+        if leader().is_some_and(|pod| pod["metadata"]["deletionTimestamp"].is_null()) {
+            *last = asked;
+        }
+    });
+    let tally = measure(release, event);
+    let deleted_after = last_seen_undeleted.finish();
+    assert!(deleted_after > 0, "the leader's pod was never read");
+    // This fails if the Service's target port moves before the old pods have the proxy.
+    let is_early = tally.first_failure.is_some_and(|failed| failed < deleted_after);
+    assert!(!is_early, "{}: requests failed before the leader's pod was deleted: {tally}", event.0);
+    assert!(tally.outages <= 1, "{}: requests failed in more than one handover: {tally}", event.0);
+    tally
+}
+
+fn measure(release: &mut Release<'_>, event: &Event) -> Tally {
+    forget_unanswered_connections(release);
+    let tally = under_load(release, event);
+    figure(&format!("{} x {}", release.name, event.0), &tally.to_string());
+    tally
+}
+
+/// Keeps one event's failures out of the next. A connection attempt just as the Service loses its last endpoint can
+/// leave a conntrack entry without NAT for two minutes, which fails any connection that reuses its source port.
+fn forget_unanswered_connections(release: &Release<'_>) {
+    let service = release.service();
+    let (address, _) = service.split_once(':').expect("an address and a port");
+    let words = ["-D", "-p", "tcp", "-d", address, "--state", "SYN_SENT"];
+    let output = Command::new("conntrack").args(words).output().expect("conntrack is there");
+    // The exit code is 1 if there was no such entry.
+    assert!(String::from_utf8_lossy(&output.stderr).contains("have been deleted"), "{output:?}");
+}
+
+fn median(mut counts: Vec<usize>) -> usize {
+    counts.sort_unstable();
+    counts[counts.len() / 2]
 }
