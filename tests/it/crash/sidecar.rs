@@ -42,11 +42,12 @@ fn a_restarted_sidecar_leads_with_a_larger_token_and_no_other_leader_in_between(
             report["token"].as_u64().filter(|next| *next != token)
         });
         assert_safe!(next > token, "{next} after {token}");
+        // The log can lag behind the file.
+        let took = restarted.wait_elected(1, SOON).at() - restarted.started_at();
         assert_eq!(recovery_outcomes(&restarted), ["moved"]);
         assert_eq!(restarted.metric("former_locks_total", &[("outcome", "moved")]), 1.0);
         restarted.wait_for_extend(SOON);
         assert!(others.iter().all(|other| other.logged("elected").is_empty()));
-        let took = restarted.wait_elected(1, SOON).at() - restarted.started_at();
         figure("a restarted sidecar", &format!("leads {took} ms after its start"));
     });
 }
