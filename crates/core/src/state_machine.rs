@@ -190,8 +190,10 @@ impl Core {
                 }
                 self.nodes[node].evicts = evicts;
                 // A connection that the last lock check opened must not start the next one, or a node that closes
-                // every connection would cause a busy loop.
+                // every connection would cause a busy loop. Neither must one that replaces an idle connection, because
+                // the check would race with the idle timeouts of the other nodes.
                 if let Phase::Waiting { check_at } = self.phase
+                    && self.nodes[node].failed.is_some()
                     && self.nodes[node].pending_check.is_none()
                     && !self.could_quorum_vote()
                 {

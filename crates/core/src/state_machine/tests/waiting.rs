@@ -40,6 +40,16 @@ fn a_connection_that_a_lock_check_opened_does_not_start_the_next_check() {
 }
 
 #[test]
+fn the_replacement_of_an_idle_connection_does_not_start_a_lock_check() {
+    let mut harness = Harness::new(false);
+    harness.advance_round_trip();
+    (0..3).for_each(|node| harness.responds(node, Verdict::Free, in_quarantine(900)));
+    connects(&mut harness, 2);
+    harness.sleep(ms(1));
+    assert_eq!(harness.rounds(Op::Check), 1);
+}
+
+#[test]
 fn a_lock_check_waits_for_a_distant_node_while_others_are_in_quarantine() {
     let mut harness = Harness::new(false);
     harness.advance_round_trip();
