@@ -10,7 +10,7 @@ use crate::load::{CALLERS, INTERVAL, Tally};
 use crate::release::Release;
 use crate::repeated::Repeated;
 use crate::witness::Witness;
-use test_support::figures::figure;
+use test_support::figures::{figure, percentile};
 use test_support::wait::boot_ms;
 use test_support::{Scale, scale};
 
@@ -37,30 +37,30 @@ pub fn on_and_off(cluster: &Cluster, (backend, value): Backend, server: Server) 
     assert!(control.overlapping > 0 && control.failed() > 0, "{control}");
 
     // One sample on a host that runs other cases can differ from the next by more than the median of several.
-    let (rounds, tolerance, switches): (usize, usize, &[Event]) = match scale() {
-        Scale::Ci => (1, 3, &[ON, OFF]),
-        Scale::Soak => (9, 1, &[ON, OFF, BACK_ON, BACK_OFF]),
+    let (rounds, tolerance, switches): (usize, f64, &[Event]) = match scale() {
+        Scale::Ci => (1, 3.0, &[ON, OFF]),
+        Scale::Soak => (9, 1.0, &[ON, OFF, BACK_ON, BACK_OFF]),
     };
     let (mut rollouts, mut failed) = (Vec::new(), vec![Vec::new(); switches.len()]);
     for _ in 0..rounds {
         if scale() == Scale::Soak {
             measure(&mut release, &DELETE);
         }
-        rollouts.push(measure(&mut release, &ROLLOUT).failed());
+        rollouts.push(measure(&mut release, &ROLLOUT).failed() as f64);
         for (counts, event) in failed.iter_mut().zip(switches) {
-            counts.push(check_switch(&mut release, event).failed());
+            counts.push(check_switch(&mut release, event).failed() as f64);
         }
     }
     release.uninstall();
     witness.finish().assert_clean("turning the proxy on and off, by the logs");
 
     let margin = CALLERS * usize::try_from(PROBE_PERIOD.as_millis() / INTERVAL.as_millis()).expect("a small number");
-    let rollout = median(rollouts);
+    let rollout = percentile(&rollouts, 50).expect("at least one round");
     for (counts, (event, _)) in failed.into_iter().zip(switches) {
-        let cost = median(counts);
+        let cost = percentile(&counts, 50).expect("at least one round");
         let comparison = format!("a median of {cost} requests failed, and {rollout} in a rollout without the proxy");
         figure(&format!("{} x {event}", release.name), &comparison);
-        assert!(cost <= tolerance * (rollout + margin), "{event}: {comparison}");
+        assert!(cost <= tolerance * (rollout + margin as f64), "{event}: {comparison}");
     }
 }
 
@@ -74,14 +74,14 @@ fn delete_leader_last(release: &Release<'_>) {
 /// Asserts that requests fail only in one handover, which is the least that a rollout without the proxy costs.
 fn check_switch(release: &mut Release<'_>, event: &Event) -> Tally {
     let leader = release.cluster.getter(&release.pod_path(&steady(release, 3)));
-    let last_seen_undeleted = Repeated::start(Duration::from_millis(100), move |last: &mut u64| {
+    let last_seen_before_deletion = Repeated::start(Duration::from_millis(100), move |last: &mut u64| {
         let asked = boot_ms();
         if leader().is_some_and(|pod| pod["metadata"]["deletionTimestamp"].is_null()) {
             *last = asked;
         }
     });
     let tally = measure(release, event);
-    let deleted_after = last_seen_undeleted.finish();
+    let deleted_after = last_seen_before_deletion.finish();
     assert!(deleted_after > 0, "the leader's pod was never read");
     // This fails if the Service's target port moves before the old pods have the proxy.
     let is_early = tally.first_failure.is_some_and(|failed| failed < deleted_after);
@@ -91,7 +91,7 @@ fn check_switch(release: &mut Release<'_>, event: &Event) -> Tally {
 }
 
 fn measure(release: &mut Release<'_>, event: &Event) -> Tally {
-    forget_unanswered_connections(release);
+    delete_unreplied_conntrack_entries(release);
     let tally = under_load(release, event);
     figure(&format!("{} x {}", release.name, event.0), &tally.to_string());
     tally
@@ -99,16 +99,11 @@ fn measure(release: &mut Release<'_>, event: &Event) -> Tally {
 
 /// Keeps one event's failures out of the next. A connection attempt just as the Service loses its last endpoint can
 /// leave a conntrack entry without NAT for two minutes, which fails any connection that reuses its source port.
-fn forget_unanswered_connections(release: &Release<'_>) {
+fn delete_unreplied_conntrack_entries(release: &Release<'_>) {
     let service = release.service();
     let (address, _) = service.split_once(':').expect("an address and a port");
     let words = ["-D", "-p", "tcp", "-d", address, "--state", "SYN_SENT"];
     let output = Command::new("conntrack").args(words).output().expect("conntrack is there");
     // The exit code is 1 if there was no such entry.
     assert!(String::from_utf8_lossy(&output.stderr).contains("have been deleted"), "{output:?}");
-}
-
-fn median(mut counts: Vec<usize>) -> usize {
-    counts.sort_unstable();
-    counts[counts.len() / 2]
 }
