@@ -83,6 +83,13 @@ pub fn not_run(how: &str) -> ! {
     panic::resume_unwind(Box::new(NotRun(how.to_owned())))
 }
 
+/// Lists a part of a case in the summary, unless SCALE=soak runs it.
+pub fn reduced_in_ci(left_out: &str) {
+    if scale() == Scale::Ci {
+        println!("not run: {left_out} (SCALE=soak make e2e)");
+    }
+}
+
 struct NotRun(String);
 
 /// The outcome of a case.

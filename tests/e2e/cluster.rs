@@ -11,10 +11,9 @@ use serde_json::Value;
 
 use crate::caller::{exchange, get_within};
 use crate::release::LONG;
-use crate::released::{self, Released};
-use test_support::Process;
 use test_support::figures::{figure, setting};
 use test_support::wait::{boot_ms, eventually};
+use test_support::{Process, Released};
 
 /// The in-cluster name of the image under test.
 pub const IMAGE: &str = "localhost/redleader:test";
@@ -54,7 +53,7 @@ impl Cluster {
             script("cluster", &["up"]);
             figure("cluster", &format!("two nodes Ready after {:.1} s", seconds_since(began)));
             images(&root);
-            for released in released::ALL {
+            for released in Released::tested() {
                 import(&root, released);
             }
         }
@@ -253,8 +252,8 @@ fn images(root: &Path) {
     rustc.args(["--target", &host(), "-o"]).arg(web.join("web")).arg(package().join("tests/e2e/web/web.rs"));
     must_succeed("rustc", rustc.output().expect("rustc is there"));
     // The wrapper of an earlier release also runs in this image, and is dynamically linked.
-    for program in released::ALL.iter().filter_map(|released| setting(released.variable)) {
-        copy_libraries(Path::new(&program), &web);
+    for program in Released::tested().into_iter().filter_map(Released::binary) {
+        copy_libraries(&program, &web);
     }
     for name in [WEB, WEB_2] {
         image(name, &web, "/web");
@@ -267,16 +266,16 @@ fn images(root: &Path) {
 /// Imports an earlier release's image, if this checkout's history contains the release. It uses the binary that `make
 /// test` built, and otherwise runs the full image build, which takes minutes.
 fn import(root: &Path, released: Released) {
-    if let Some(program) = setting(released.variable) {
+    if let Some(program) = released.binary() {
         let directory = root.join(released.name);
-        copy_with_libraries(Path::new(&program), &directory, "redleader");
-        image(released.image, &directory, "/redleader");
+        copy_with_libraries(&program, &directory, "redleader");
+        image(&released.image(), &directory, "/redleader");
         return;
     }
-    let Some(source) = released.source() else { return };
+    let Some(source) = released.sources() else { return };
     let archive = root.join("released.tar");
     let mut build = Command::new(package().join("scripts/e2e/build-image"));
-    build.arg(&archive).arg(released.image).env("SOURCE", source);
+    build.arg(&archive).arg(released.image()).env("SOURCE", source);
     must_succeed("build-image", build.output().expect("the script is there"));
     script("cluster", &["import", &archive.to_string_lossy()]);
 }

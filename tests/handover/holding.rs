@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use test_support::{
-    Checker, ReplicaOptions, SOON, Server, Servers, assert_safe, boot_ms, eventually, figure, setting, stays_true,
+    Checker, Released, Replica, ReplicaOptions, SOON, Server, Servers, assert_safe, boot_ms, eventually, figure,
+    stays_true,
 };
 
 use crate::callers::{Post, connect, kept_connection};
@@ -133,36 +134,38 @@ fn resign_to_moves_the_requests_to_the_named_replica() {
 
 #[test]
 #[ignore = "needs Go and an earlier release: make test"]
-fn a_replica_of_4e8cfcd_shares_an_election_with_the_proxy() {
+fn a_release_without_the_proxy_shares_an_election_with_it() {
     let (nodes, template) = (Servers::start(3), Template::DEFAULT);
-    let binary = setting("REDLEADER_4E8CFCD_BIN").expect("REDLEADER_4E8CFCD_BIN is unset: use make test");
-    let old = ReplicaOptions::new(&lock(), "old", &nodes.urls()).binary(binary.into());
-    let old = old.args(["--ttl", &format!("{}ms", template.ttl), "--node-timeout", "200ms"]).start();
-    old.wait_elected(1, SOON);
+    let binary = Released::newest_without("proxy").binary().expect("the release is not built: use make test");
+    let options = ReplicaOptions::new(&lock(), "old", &nodes.urls()).binary(binary);
+    let options = options.args(["--ttl", &format!("{}ms", template.ttl), "--node-timeout", "200ms"]);
+    let first = options.clone().start();
+    first.wait_elected(1, SOON);
     let new = template.start("new", &nodes.urls());
-    let assert_rejected = || {
-        new.sidecar.wait_for_holder(&old, SOON);
+    let assert_rejected = |leader: &Replica| {
+        new.sidecar.wait_for_holder(leader, SOON);
         let sent = boot_ms();
         let response = Post::send(&new).response();
         assert_eq!((response.status, response.header("redleader-error")), (503, Some("leader-without-proxy")));
         assert!(boot_ms() - sent < template.ttl + 10_000, "the request was held for the whole hold limit");
     };
-    assert_rejected();
+    assert_rejected(&first);
 
-    assert_eq!(old.command(&["resign", "--for", "1h"]).code, 0);
+    first.term();
+    assert_eq!(first.wait_exit(SOON), 0);
     new.sidecar.wait_elected(1, SOON);
-    assert_eq!(old.command(&["drain", "--undo"]).code, 0);
+    let old = options.start();
     let served = Post::send(&new).assert_served_by(&new);
     stays_true("the old replica waits", Duration::from_millis(template.ttl * 3 / 2), || !old.leads());
 
     new.resign();
-    old.wait_elected(2, SOON);
+    old.wait_elected(1, SOON);
     new.command(&["drain", "--undo"]);
-    assert_rejected();
+    assert_rejected(&old);
 
     old.kill9();
     new.sidecar.wait_elected(2, SOON);
     let again = Post::send(&new).assert_served_by(&new);
-    Checker::check_replicas([&old, &new.sidecar]);
+    Checker::check_replicas([&first, &old, &new.sidecar]);
     assert_eq!(Journal::read([&new]).0.iter().map(|it| &it.id).collect::<Vec<_>>(), [&served.id, &again.id]);
 }

@@ -2,7 +2,8 @@
 //!
 //! `tests/fixtures/written-for-VERSION` has each release's examples, and for each crate a file that uses every library
 //! item that rustdoc lists. Anything that is unchanged since an earlier release is left out.
-//! `UPDATE=1 cargo test --test released -- --ignored` generates those files.
+//! `UPDATE=1 cargo test --test released -- --include-ignored --test-threads=1` generates those files, and the list of
+//! modules in `tests/fixtures/written-for-releases.rs`.
 
 #![allow(
     unreachable_pub,
@@ -15,64 +16,64 @@
 mod signatures;
 mod syntax;
 
-#[path = "../fixtures/written-for-0.2.0"]
-#[allow(unused, deprecated, reason = "they are compiled and not run, and old names keep working")]
-mod written_for_0_2_0 {
-    mod elector;
-    mod fencing_http;
-    mod fencing_postgres;
-    mod fencing_redis;
-    mod held_task;
-    #[rustfmt::skip]
-    mod redleader;
-    #[expect(clippy::wildcard_enum_match_arm, reason = "its wildcard covers the errors that were added later")]
-    mod whole_library;
-}
-
-#[path = "../fixtures/written-for-0.3.0"]
-#[allow(unused, deprecated, reason = "they are compiled and not run, and old names keep working")]
-mod written_for_0_3_0 {
-    mod open_connections;
-    #[rustfmt::skip]
-    mod redleader;
-    #[rustfmt::skip]
-    mod redleader_core;
-}
-
-#[path = "../fixtures/written-for-4e8cfcd"]
-#[allow(unused, deprecated, reason = "they are compiled and not run, and old names keep working")]
-mod written_for_4e8cfcd {
-    #[rustfmt::skip]
-    mod redleader;
-    #[rustfmt::skip]
-    mod redleader_core;
-}
+#[rustfmt::skip]
+#[path = "../fixtures/written-for-releases.rs"]
+#[allow(
+    unused,
+    deprecated,
+    clippy::wildcard_enum_match_arm,
+    reason = "they are compiled and not run, old names keep working, and a wildcard covers later variants"
+)]
+mod written_for_releases;
 
 use std::collections::BTreeSet;
 use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-/// The version, crate and path prefixes of each released library. 0.2.0 also exposed the CLI's internals, but its
-/// documentation states that those may change in any release.
-const LIBRARIES: [(&str, &str, &str); 5] = [
-    (
-        "0.2.0",
-        "redleader",
-        "clock election::Elector election::event election::leadership election::timing election::watch redsync::mutex \
-         redsync::name redsync::url",
-    ),
-    ("0.3.0", "redleader", ""),
-    ("0.3.0", "redleader_core", "timing::Timing leadership"),
-    ("4e8cfcd", "redleader", ""),
-    ("4e8cfcd", "redleader_core", "timing::Timing leadership"),
-];
+use test_support::Released;
 
-/// Returns the sources of a release, or `None` if this checkout's history lacks it.
-fn sources(version: &str) -> Option<PathBuf> {
-    let output = Command::new("scripts/last-release").arg(version).output().unwrap();
-    assert!(matches!(output.status.code(), Some(0 | 77)), "{output:?}");
-    output.status.success().then(|| String::from_utf8(output.stdout).unwrap().trim().into())
+/// Returns the crates of a release, each with the path prefixes of its library items.
+fn libraries(release: Released) -> Vec<(&'static str, &'static str)> {
+    if release.has("core-crate") {
+        return vec![("redleader", ""), ("redleader_core", "timing::Timing leadership")];
+    }
+    // The single crate also exposed the CLI's internals, but its documentation states that those may change.
+    let prefixes = "clock election::Elector election::event election::leadership election::timing election::watch \
+                    redsync::mutex redsync::name redsync::url";
+    vec![("redleader", prefixes)]
+}
+
+fn fixtures(release: Released) -> PathBuf {
+    PathBuf::from(format!("tests/fixtures/written-for-{}", release.name))
+}
+
+/// Asserts that a generated file is up to date. With UPDATE=1, writes it first.
+fn assert_generated(file: &Path, text: &str) {
+    if std::env::var_os("UPDATE").is_some() {
+        std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+        std::fs::write(file, text).unwrap();
+    }
+    assert!(read_to_string(file).unwrap() == text, "{} is out of date: {UPDATE}", file.display());
+}
+
+const UPDATE: &str = "run UPDATE=1 cargo test --test released -- --include-ignored --test-threads=1";
+
+#[test]
+fn the_whole_of_each_release_is_compiled() {
+    let mut text = "//! Written by `tests/released/main.rs`.\n".to_owned();
+    for release in Released::all() {
+        let entries = std::fs::read_dir(fixtures(release)).unwrap_or_else(|err| panic!("{release:?}: {err}: {UPDATE}"));
+        let modules: BTreeSet<String> =
+            entries.map(|entry| entry.unwrap().path().file_stem().unwrap().to_string_lossy().into_owned()).collect();
+        for (name, _) in libraries(release) {
+            assert!(modules.contains(name), "{} has no fixture for {name}: {UPDATE}", release.name);
+        }
+        let module = release.name.replace('.', "_");
+        text += &format!("\n#[path = \"written-for-{}\"]\nmod written_for_{module} {{\n", release.name);
+        text.extend(modules.iter().map(|name| format!("    mod {name};\n")));
+        text += "}\n";
+    }
+    assert_generated(Path::new("tests/fixtures/written-for-releases.rs"), &text);
 }
 
 /// Returns the lines of a Rust file without its comments, or `None` if the file does not exist.
@@ -85,27 +86,27 @@ fn code(file: &Path) -> Option<Vec<String>> {
 #[test]
 fn the_examples_of_each_release_are_compiled_as_they_were() {
     let mut directories = vec![PathBuf::from("examples")];
-    for (version, ..) in LIBRARIES {
-        let Some(sources) = sources(version) else { return };
-        let copies = format!("tests/fixtures/written-for-{version}");
-        directories.push(PathBuf::from(&copies));
+    for release in Released::all() {
+        let Some(sources) = release.sources() else { return };
+        let copies = fixtures(release);
+        directories.push(copies.clone());
         for example in std::fs::read_dir(sources.join("examples")).unwrap().map(Result::unwrap) {
             let is_in = |directory: &PathBuf| code(&directory.join(example.file_name())) == code(&example.path());
-            assert!(directories.iter().any(is_in), "copy {} to {copies}", example.path().display());
+            assert!(directories.iter().any(is_in), "copy {} to {}", example.path().display(), copies.display());
         }
     }
 }
 
 /// Returns the rustdoc JSON of a release. It reuses the dependencies that the lints have compiled.
-fn listed(version: &str, name: &str) -> serde_json::Value {
-    let sources = sources(version).expect("the history has the release");
+fn listed(release: Released, name: &str) -> serde_json::Value {
+    let sources = release.sources().expect("the history has the release");
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap();
     let mut cargo = test_support::cargo();
     cargo.args(["doc", "--no-deps", "--lib", "--example=elector", "--locked", "--target-dir"]).arg(target);
     // A distinct profile setting separates the release's artifacts from this build's.
     cargo.arg("--config=profile.dev.package.redleader-core.debug=false").current_dir(sources);
-    // 4e8cfcd and 0.3.0 have the same version, so cargo would reuse the output of one for the other.
-    let units = if version == "4e8cfcd" { 15 } else { 16 };
+    // Two releases may have the same version, and cargo would reuse the output of one for the other.
+    let units = 17 + release.position;
     for package in ["redleader", "redleader-core"] {
         cargo.arg(format!("--config=profile.dev.package.{package}.codegen-units={units}"));
     }
@@ -119,12 +120,10 @@ fn listed(version: &str, name: &str) -> serde_json::Value {
 #[ignore = "compiles each release, and these do not change"]
 fn the_signatures_of_each_release_are_those_that_rustdoc_lists() {
     let mut seen = BTreeSet::new();
-    for (version, name, library) in LIBRARIES {
-        let file = format!("tests/fixtures/written-for-{version}/{name}.rs");
-        let text = signatures::of(&listed(version, name), library, &mut seen);
-        if std::env::var_os("UPDATE").is_some() {
-            std::fs::write(&file, &text).unwrap();
+    for release in Released::all() {
+        for (name, prefixes) in libraries(release) {
+            let text = signatures::of(&listed(release, name), prefixes, &mut seen);
+            assert_generated(&fixtures(release).join(format!("{name}.rs")), &text);
         }
-        assert!(read_to_string(&file).unwrap() == text, "{file} is not what rustdoc lists");
     }
 }

@@ -9,8 +9,9 @@ use crate::case::Case;
 use crate::cluster::{Cluster, fails_with, must_succeed, package, seconds_since};
 use crate::pod::condition;
 use crate::release::{LONG, Release, chart};
-use crate::released::{FIRST, tag};
+use crate::released::{chart_of, root_of, tag};
 use crate::witness::Witness;
+use test_support::Released;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually, let_time_pass};
 
@@ -56,9 +57,9 @@ fn rejected(release: &Release<'_>, chart: &Path, values: &[&str], words: &[&str]
 const OFFLINE_REPLICA: [&str; 3] = ["wait.enabled=false", "redis.addresses={a,b,c}", "replicas=1"];
 
 fn lock_setting_changes(cluster: &Cluster) {
-    let (first, new) = (FIRST.chart(), chart());
+    let (first, new) = (chart_of(Released::oldest()), chart());
     let release = Release::new(cluster, "k9-lock", &OFFLINE_REPLICA);
-    let tag = tag(FIRST.image);
+    let tag = tag(&Released::oldest().image());
     accepted(&release, &first, &[&tag]);
     rejected(
         &release,
@@ -122,7 +123,7 @@ fn own_chart(cluster: &Cluster, root: &Path, kind: &str) -> PathBuf {
 }
 
 fn user_charts(cluster: &Cluster) {
-    let first = FIRST.root();
+    let first = root_of(Released::oldest());
     for kind in ["Deployment", "StatefulSet"] {
         let mut release = Release::new(cluster, &format!("k9-own-{}", kind.to_lowercase()), &[]);
         release.values.clear();
@@ -186,10 +187,10 @@ fn nodes_are_ready_when_they_vote(cluster: &Cluster) {
 
 /// Upgrades from 0.2.0, which sets no role labels, while a caller watches the Service.
 fn to_label(cluster: &Cluster) {
-    let first = FIRST.chart();
+    let first = chart_of(Released::oldest());
     let release = Release::new(cluster, "k9-to-label", &["app.port=8080"]);
     let witness = Witness::start(cluster, &release.name, "redleader");
-    accepted(&release, &first, &[&tag(FIRST.image)]);
+    accepted(&release, &first, &[&tag(&Released::oldest().image())]);
     release.settle(3);
     // Without a mode in the values, the release keeps its mode.
     let manifest = must_succeed("a dry run", put(&release, &chart(), &[], &["--dry-run=server"]));

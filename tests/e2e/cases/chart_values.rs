@@ -9,7 +9,7 @@ use crate::cases::rendering::served;
 use crate::cluster::{Cluster, must_succeed, package};
 use crate::pod::name;
 use crate::release::{chart, render};
-use crate::released::FIRST;
+use test_support::Released;
 use test_support::figures::figure;
 
 pub const CASES: &[Case] = &[
@@ -135,7 +135,7 @@ fn duplicate_env_vars(cluster: &Cluster) {
         assert_eq!(value("REDLEADER_LOG_LEVEL"), "debug");
         assert_eq!(value("POD_NAME"), if wrap { "the app's" } else { "mine" });
         // Control: 0.2.0 renders duplicates from the same values.
-        if let Some(first) = FIRST.source() {
+        if let Some(first) = Released::oldest().sources() {
             let err = objects(cluster, &first.join("charts/redleader"), "r", &values, &["--server-side"]);
             let err = err.expect_err("0.2.0 renders duplicate names");
             assert!(err.contains("duplicate"), "{err}");

@@ -11,9 +11,10 @@ use crate::cluster::{Cluster, IMAGE, feed, must_succeed, package};
 use crate::foreign::{APP, VALUES, created, helm, uninstall};
 use crate::pod::{name, role};
 use crate::release::{LONG, Release, dry_run, render};
-use crate::released::LAST;
+use crate::released::root_of;
 use crate::witness::Witness;
 use crate::workload::Workload;
+use test_support::Released;
 use test_support::figures::setting;
 use test_support::wait::eventually;
 
@@ -143,7 +144,7 @@ pub fn kustomized_with(source: &Path, release: &Release<'_>, manifests: &[Value]
     let copy = target.join("redleader");
     must_succeed("cp", cluster.command("cp").arg("-r").arg(source.join("deploy")).arg(copy).output().expect("cp"));
     let (image, tag) = IMAGE.split_once(':').expect("the image has a tag");
-    let version = if source == package() { env!("CARGO_PKG_VERSION") } else { LAST.version };
+    let version = if source == package() { env!("CARGO_PKG_VERSION") } else { Released::newest().version };
     let tags = [version, tag].map(|tag| format!("newTag: {tag}"));
     let ours = [("registry.example/redleader", image), (&tags[0], &tags[1]), ("shop", &release.name)];
     std::fs::write(target.join("kustomization.yaml"), replaced(example.to_owned(), &ours))
@@ -366,7 +367,7 @@ fn leads_alone(app: &Workload<'_>, before: &Value) -> Value {
 }
 
 fn neighbours(cluster: &Cluster) {
-    let (last, namespace) = (LAST.root(), "component-two");
+    let (last, namespace) = (root_of(Released::newest()), "component-two");
     let limits = package().join("deploy/label/limits.yaml");
     cluster.kubectl(&["apply", "-f", &limits.to_string_lossy()]);
     let bench = Bench::new(cluster, namespace, &[]);
@@ -376,7 +377,7 @@ fn neighbours(cluster: &Cluster) {
         kustomized_from(source, release, "label", &manifests(app, 1), |text| text.replace("my-app", app) + more)
     };
     let [one, two] = ["app%3Done", "app%3Dtwo"].map(|selector| Workload { release, selector });
-    let old = render(&last, "one", "").replace(IMAGE, LAST.image);
+    let old = render(&last, "one", "").replace(IMAGE, &Released::newest().image());
     cluster.apply(&old);
     let first = leads_alone(&one, &Value::Null);
 

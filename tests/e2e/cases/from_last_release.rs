@@ -8,15 +8,15 @@ use std::thread;
 use std::time::Duration;
 
 use crate::caller::{CallLog, Caller};
-use crate::case::{Case, Stage};
+use crate::case::{Case, Stage, reduced_in_ci};
 use crate::cluster::{Cluster, IMAGE, must_succeed};
 use crate::gitops::sync;
 use crate::release::{LONG, Release, chart};
-use crate::released::{FIRST, LAST, Released, WITH_LEASE, tag};
+use crate::released::{chart_of, tag};
 use crate::witness::Witness;
 use test_support::figures::figure;
 use test_support::wait::{eventually, let_time_pass};
-use test_support::{Scale, scale};
+use test_support::{Released, Scale, scale};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -32,10 +32,10 @@ pub const CASES: &[Case] = &[
     Case::new(
         "upgrade-lease-record",
         lease::both_directions,
-        "4e8cfcd and this build read each other's held, released and reserved Lease",
+        "earlier releases and this build read each other's held, released and reserved Lease",
     )
     .in_stage(Stage::Trials),
-    Case::new("upgrade-values", values::still_accepted, "the charts still accept every value of 4e8cfcd"),
+    Case::new("upgrade-values", values::still_accepted, "the charts still accept every released value"),
 ];
 
 /// A deployment configuration of an earlier version.
@@ -65,31 +65,36 @@ const USUAL: [&str; 6] = [
     "networkPolicy.enabled=true,monitoring.dashboards.enabled=true",
 ];
 
-/// Upgrades every mode of 0.3.0, the default modes of the other releases, and a Lease. SCALE=soak upgrades all modes.
+/// Returns the setups in which a release is upgraded. SCALE=ci takes a sidecar on each backend and the wrapper for the
+/// newest release, and the default mode for the oldest.
+fn setups_of(release: Released) -> Vec<&'static Setup> {
+    let in_ci: &[&str] = if release == Released::oldest() { &["readiness"] } else { &["label", "wrap", "lease"] };
+    let supported = SETUPS.iter().chain(release.has("lease").then_some(&LEASE));
+    supported.filter(|setup| scale() == Scale::Soak || in_ci.contains(&setup.name)).collect()
+}
+
 fn every_mode(cluster: &Cluster) {
-    let modes = |default: &str| -> Vec<&Setup> {
-        SETUPS.iter().filter(|setup| scale() == Scale::Soak || setup.name == default).collect()
-    };
-    let all = [
-        (LAST, LAST.chart(), SETUPS.iter().collect()),
-        (FIRST, FIRST.chart(), modes("readiness")),
-        (WITH_LEASE, WITH_LEASE.chart(), [modes("label"), vec![&LEASE]].concat()),
-    ];
-    thread::scope(|scope| {
-        for (from, chart, setups) in &all {
-            scope.spawn(|| assert!(version(cluster, from.image).contains(from.version), "{}", from.image));
-            for setup in setups {
-                scope.spawn(|| upgrade_and_roll_back(cluster, setup, *from, chart));
+    reduced_in_ci("upgrade-releases in the other modes, and from the releases between the oldest and the newest");
+    let releases: Vec<_> = Released::tested().into_iter().map(|release| (release, chart_of(release))).collect();
+    // Two releases at a time limit the number of pods.
+    for pair in releases.chunks(2) {
+        thread::scope(|scope| {
+            for (from, chart) in pair {
+                scope.spawn(|| assert!(version(cluster, &from.image()).contains(from.version), "{}", from.name));
+                for setup in setups_of(*from) {
+                    scope.spawn(|| upgrade_and_roll_back(cluster, setup, *from, chart));
+                }
             }
-        }
-    });
+        });
+    }
 }
 
 fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: &Path) {
     let name = format!("k10-{}-{}", setup.name, from.name.replace('.', "-"));
-    let mut release = Release::new(cluster, &name, &[setup.values, &[tag(from.image).as_str()]].concat());
+    let old_image = from.image();
+    let mut release = Release::new(cluster, &name, &[setup.values, &[tag(&old_image).as_str()]].concat());
     let has_nodes = setup.name != LEASE.name;
-    if from.name == FIRST.name {
+    if from == Released::oldest() {
         // This is the old default, and an upgrade must keep it.
         release.values.retain(|value| value != "mode=readiness");
     } else if has_nodes {
@@ -102,11 +107,11 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
         "upgrade with the old values",
         release.put("upgrade", &chart(), &["--reuse-values", "--dry-run=server"]),
     );
-    for (to, chart, image) in [("to this version", chart(), IMAGE), ("back", old.to_owned(), from.image)] {
+    for (to, chart, image) in [("to this version", chart(), IMAGE), ("back", old.to_owned(), old_image.as_str())] {
         release.values.push(tag(image));
         // A leader of 0.2.0 can lose the lock without notice while the Redis nodes are replaced, and gets requests until
         // its next probe: see docs/guides/upgrading.md. The logs must still show one leader at a time.
-        let start_caller = if image == FIRST.image { Caller::unchecked } else { Caller::start };
+        let start_caller = if image == Released::oldest().image() { Caller::unchecked } else { Caller::start };
         let seen = record_calls(&release, start_caller, || {
             must_succeed("helm upgrade", release.put("upgrade", &chart, &[]));
             rolled_out(&release, image);
@@ -122,8 +127,8 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
 
 /// Upgrades like Argo CD, which renders without cluster access.
 fn gitops_upgrade(cluster: &Cluster) {
-    let first = FIRST.chart();
-    let values = ["app.port=8080", "nodes.existingSecret=nodes", &tag(FIRST.image)];
+    let first = chart_of(Released::oldest());
+    let values = ["app.port=8080", "nodes.existingSecret=nodes", &tag(&Released::oldest().image())];
     let mut release = Release::new(cluster, "k10-gitops", &values);
     cluster.kubectl(&["create", "secret", "generic", "nodes", "-n", &release.name, "--from-literal=password=secret"]);
     let witness = Witness::start(cluster, &release.name, "redleader");

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use crate::case::Case;
 use crate::cluster::{Cluster, must_succeed, package};
 use crate::release::{Release, chart, render};
-use crate::released::LAST;
+use crate::released::root_of;
+use test_support::Released;
 use test_support::figures::figure;
 
 pub const CASES: &[Case] = &[
@@ -103,7 +104,7 @@ fn define_grafana_dashboards(cluster: &Cluster) {
 }
 
 fn from_the_last_release(cluster: &Cluster) {
-    let [old, new] = [&LAST.root(), package()].map(|root| root.join("charts/redleader-monitoring"));
+    let [old, new] = [&root_of(Released::newest()), package()].map(|root| root.join("charts/redleader-monitoring"));
     define_grafana_dashboards(cluster);
     let mut release = Release::new(cluster, "k10-monitoring", &[]);
     let select = |grafana: &str| format!("dashboards.operator.instanceSelector.grafana={grafana}");

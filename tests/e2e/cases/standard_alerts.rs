@@ -17,10 +17,10 @@ use crate::case::{Case, not_run};
 use crate::cluster::{Cluster, cache, must_succeed, seconds_since};
 use crate::pod::condition_of;
 use crate::release::{LONG, Release};
-use crate::released::{FIRST, tag};
+use crate::released::tag;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually, stays_true};
-use test_support::{Scale, scale};
+use test_support::{Released, Scale, scale};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -46,7 +46,7 @@ const FIRED: [&str; 3] = ["KubeDeploymentReplicasMismatch", "KubeDeploymentRollo
 
 fn defaults(cluster: &Cluster) {
     require_tools();
-    let old = FIRST.source().map(|source| source.join("charts/redleader"));
+    let old = Released::oldest().sources().map(|source| source.join("charts/redleader"));
     let (current, first) = thread::scope(|scope| {
         let first = scope.spawn(|| old.as_deref().map(|chart| stuck(cluster, chart)));
         (complete(cluster), first.join().expect("0.2.0 gets stuck"))
@@ -97,7 +97,7 @@ fn complete(cluster: &Cluster) -> Release<'_> {
 
 /// Installs the defaults of 0.2.0, and waits until the Deployment exceeds its progress deadline.
 fn stuck<'a>(cluster: &'a Cluster, old: &Path) -> Release<'a> {
-    let tag = tag(FIRST.image);
+    let tag = tag(&Released::oldest().image());
     let release = Release::new(cluster, "f1-first", &[&VALUES[..], &[&tag]].concat());
     must_succeed("helm install", release.put("install", old, &[]));
     let leader = release.settle(3);

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use crate::case::Case;
 use crate::cluster::{Cluster, must_succeed, package};
 use crate::release::chart;
-use crate::released::LAST;
+use crate::released::chart_of;
 use crate::typed::{self, Key, folded};
 use crate::values_checker::ValuesChecker;
 use test_support::figures::{figure, setting};
-use test_support::{Rng, Scale, scale};
+use test_support::{Released, Rng, Scale, scale};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -180,9 +180,10 @@ fn examples(cluster: &Cluster) {
         let err = render(&chart(), key, text).expect_err(key);
         assert!(err.contains(key) && err.contains(expected), "{key}: {err}");
     }
-    if scale() == Scale::Soak && LAST.version == "0.3.0" {
+    if scale() == Scale::Soak {
+        let control = chart_of(Released::named("0.3.0").expect("the table has 0.3.0"));
         for &(key, text, expected) in ACCEPTED.iter().chain(REJECTED) {
-            let (Ok(report) | Err(report)) = render(&LAST.chart(), key, text);
+            let (Ok(report) | Err(report)) = render(&control, key, text);
             assert!(!report.contains(expected), "control: 0.3.0 should mishandle {key}");
         }
     }

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use redleader_core::name::Owner;
 use serde_json::Value as Json;
 
 use crate::contract::interfaces::{ask, commands, documented_codes, flags, sample};
 use crate::contract::version_skew::last_release;
 use test_support::{
-    Certificates, Checker, Data, Flavour, LogLine, Port, Replica, ReplicaOptions, SOON, Server, ServerOptions, Servers,
-    TempDir, assert_safe, binary, eventually, figure, run, setting,
+    Certificates, Checker, Data, Flavour, LogLine, Port, Released, Replica, ReplicaOptions, SOON, Server,
+    ServerOptions, Servers, TempDir, assert_safe, binary, eventually, figure, run,
 };
 
 const PASSWORD: &str = "S3cr3t";
@@ -151,14 +152,14 @@ fn a_job_with_the_flags_of_0_3_0_ends_the_same() {
     }
 }
 
-/// Flags that came with 4e8cfcd, except for `--lease`, which `tests/e2e` covers on a real API server.
-const SINCE_4E8CFCD: [&str; 2] = ["--stop-target", "--app-detect"];
+/// Flags that select the process to stop and the app to detect.
+const APP_FLAGS: [&str; 2] = ["--stop-target", "--app-detect"];
 
 #[test]
-fn the_flags_of_4e8cfcd_have_the_same_effect() {
+fn stop_target_and_app_detect_have_the_same_effect() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
-    let [stop_target, app_detect] = SINCE_4E8CFCD;
+    let [stop_target, app_detect] = APP_FLAGS;
     let supports_flags = |binary: &&PathBuf| **binary == both.this || flags(binary, "run").contains_key(stop_target);
     for binary in [&both.last, &both.this].into_iter().filter(supports_flags) {
         let options = ReplicaOptions::new("job", "a", &[server.url()]).binary(binary.clone());
@@ -177,6 +178,57 @@ fn the_flags_of_4e8cfcd_have_the_same_effect() {
         eventually("the open port is detected", SOON, || {
             (sidecar.optional_metric("app_healthy", &[]) == Some(1.0)).then_some(())
         });
+    }
+}
+
+/// Flags of the Lease backend, which `tests/e2e` covers on a real API server.
+const LEASE_FLAGS: [&str; 3] = ["--lease", "--kubeconfig", "--context"];
+
+/// Flags of the proxy.
+const PROXY_FLAGS: [&str; 3] = ["--proxy", "--peer-address", "--proxy-max-connections"];
+
+/// A replica with the proxy stores its peer address in the lock's value, between its identity and the nonce.
+#[test]
+fn each_build_reads_a_holder_with_a_peer_address() {
+    let both = Binaries::find();
+    let servers = Servers::start(3);
+    let [proxy, peer_address, max_connections] = PROXY_FLAGS;
+    for (lock, writer, reader) in [("by-last", &both.last, &both.this), ("by-this", &both.this, &both.last)] {
+        if !flags(writer, "run").contains_key(proxy) {
+            continue;
+        }
+        let options = |identity: &str, binary: &Path| {
+            let options = ReplicaOptions::new(lock, identity, &servers.urls()).binary(binary.to_owned());
+            options.args(["--ttl", "2s", "--node-timeout", "300ms"])
+        };
+        let [front, app, peer] = [Port::claim(), Port::claim(), Port::claim()];
+        let ports = format!("http:{}={}", front.address(), app.address());
+        let words = [proxy, &ports, peer_address, &peer.address(), max_connections, "100"];
+        let holder = options("holder", writer).args(words).start();
+        let token = holder.wait_elected(1, SOON).number("token").unwrap();
+
+        let value = eventually("a node has the lock", SOON, || servers.values(lock).into_iter().flatten().next());
+        let nonce = value.strip_prefix(&format!("holder:{}:", peer.address()));
+        assert_eq!(nonce.map(str::len), Some(22), "{lock}: {value}");
+        let owner = Owner::found(&value);
+        assert_eq!(owner.identity(), Some("holder"));
+        assert_eq!(owner.address(), Some(peer.address().parse().unwrap()));
+
+        let standby = options("standby", reader).start();
+        // A release without the proxy takes this value for that of another program, and still waits for it.
+        let knows_format = flags(reader, "run").contains_key(proxy);
+        eventually("the standby sees the holder", SOON, || {
+            let report = standby.leader_json();
+            let is_exact = report["holder"] == "holder" && report["holderKind"] == "redleader";
+            let is_seen =
+                if knows_format { is_exact && report["token"] == token } else { report["holderKind"] == "foreign" };
+            is_seen.then_some(())
+        });
+        holder.term();
+        assert_eq!(holder.wait_exit(SOON), 0);
+        let elected = standby.wait_elected(1, SOON);
+        assert_safe!(elected.number("token") > Some(token), "{lock}: {elected:?} after {token}");
+        Checker::check_replicas([&holder, &standby]).assert_clean(&format!("a holder with a peer address: {lock}"));
     }
 }
 
@@ -268,26 +320,14 @@ impl Pair {
     }
 }
 
-/// Returns the source directory of a release, or `None` if the Git history does not contain it.
-fn sources_of(release: &Path) -> Option<PathBuf> {
-    setting("REDLEADER_LAST_BIN")?;
-    let mut command = Command::new("scripts/last-release");
-    // The version does not identify 4e8cfcd, which also reports 0.3.0.
-    if release.ends_with("4e8cfcd") {
-        command.arg("4e8cfcd");
-    } else {
-        command.args(ask(release, &["--version"]).stdout.split_whitespace().nth(1));
-    }
-    let output = run("scripts/last-release", command, SOON);
-    assert!([0, 77].contains(&output.code), "{output:?}");
-    (output.code == 0).then(|| PathBuf::from(output.stdout.trim()))
-}
-
-/// Extracts the public HTTP routes of a release from its sources.
-fn routes(release: &Path) -> Vec<String> {
-    let Some(sources) = sources_of(release) else { return Vec::new() };
-    let read = |file: &str| std::fs::read_to_string(sources.join(file));
-    let source = read("src/program/http/mod.rs").or_else(|_| read("src/http/mod.rs")).unwrap();
+/// Extracts the public HTTP routes of a release from its sources. Returns none if the Git history lacks them.
+fn routes(binary: &Path) -> Vec<String> {
+    // scripts/build-binaries names each binary after its release. Any other binary stands for the newest release.
+    let release = binary.file_name().and_then(|name| Released::named(name.to_str()?)).unwrap_or_else(Released::newest);
+    let Some(sources) = release.sources() else { return Vec::new() };
+    let files = ["src/http.rs", "src/http/mod.rs", "src/program/http/mod.rs"].map(|file| sources.join(file));
+    let file = files.iter().find(|file| file.exists()).unwrap_or_else(|| panic!("none of {files:?} exists"));
+    let source = std::fs::read_to_string(file).unwrap();
     let after =
         source.split(".route(").skip(1).filter_map(|rest| rest.trim_start().strip_prefix('"')?.split('"').next());
     let routes: Vec<String> = after.map(str::to_owned).collect();
@@ -441,10 +481,12 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
     let pairs = both.each(|side, binary| {
         let lock = if side == "last" { "job-last" } else { "job-this" };
         let settings = settings(side, &files, &certificates, &urls[2]);
-        let given = ["--lock", "--lease", "--redis", "--identity", "--listen", "--control", "--log-format"];
+        let given = ["--lock", "--redis", "--identity", "--listen", "--control", "--log-format"];
         let is_given = |flag: &str| {
             given.contains(&flag)
-                || SINCE_4E8CFCD.contains(&flag)
+                || APP_FLAGS.contains(&flag)
+                || PROXY_FLAGS.contains(&flag)
+                || LEASE_FLAGS.contains(&flag)
                 || SINCE_0_3_0.iter().any(|words| words.contains(flag))
                 || settings.iter().any(|(name, _)| *name == flag)
         };
@@ -483,8 +525,8 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
     trigger_events(&both, &mut servers, &pairs);
     let documented = documentation();
     let [mut last, this] = [&pairs[0], &pairs[1]].map(|pair| pair.events(&documented));
-    // 4e8cfcd released a killed wrapper's lock while its leadership file was still valid, which rule 27 forbids.
-    // `crash::wrapper` checks this event for a wrapper without that file.
+    // Before 0.4.0, redleader released a killed wrapper's lock while its leadership file was still valid, which
+    // rule 27 forbids. `crash::wrapper` checks this event for a wrapper without that file.
     last.remove("lock of a dead process");
     assert!(last.len() >= 12 && last.contains_key("elected"), "{last:?}");
     // On a busy host, requests time out on one side or the other.

@@ -383,7 +383,7 @@ fn a_replica_of_the_last_release_and_one_of_this_build_elect_and_exclude_each_ot
     figure("the two versions", &versions);
 }
 
-/// The last release does not support handover to a named replica, but treats the lock as held while it is reserved.
+/// Even a release without handover to a named replica treats the lock as held while it is reserved.
 #[test]
 fn a_replica_of_the_last_release_leaves_a_lock_to_the_named_one() {
     const HANDOVERS: usize = 20;

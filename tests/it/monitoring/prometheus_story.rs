@@ -3,15 +3,13 @@
 //! One Prometheus scrapes them and evaluates every rule. Another has a [`week`] of data that is backfilled from their
 //! metrics, and runs every query of the dashboards. The panels have to match the tables in prometheus_story/panels.md.
 //!
-//! The dashboards and rules of 4e8cfcd run on the same replicas, and one replica is of 4e8cfcd.
+//! The dashboards and rules of an earlier release run on the same replicas, and one replica is of that release.
 
 mod grafana;
 mod states;
 mod week;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use redleader::{clock, wall_clock};
@@ -19,7 +17,9 @@ use serde_json::Value as Json;
 
 use crate::monitoring::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS, expanded, list};
 use grafana::{DAY, HOUR, Range, View, WEEK, last_value, panel, points, reading};
-use test_support::{Mode, Prometheus, Proxy, Replica, ReplicaOptions, Servers, binary, eventually, run, setting, sum};
+use test_support::{
+    Mode, Prometheus, Proxy, Released, Replica, ReplicaOptions, Servers, binary, eventually, scale, sum,
+};
 use week::{END, OLD_OUTAGE, Snapshot};
 
 const SOON: Duration = Duration::from_secs(90);
@@ -28,24 +28,24 @@ const NO_LEADER: &str = "backup.daily";
 const ONE_LEADER: &str = "backup-daily";
 const TWO_LEADERS: &str = "build(c++)";
 const NO_REPLICAS: &str = r#"bob's "jobs\new" `id`"#;
-const RELEASED_BINARY: &str = "REDLEADER_4E8CFCD_BIN";
 
-/// The rules and dashboards of 4e8cfcd.
-struct Released {
+/// Returns the release that runs alongside this build. SCALE=soak takes the last one that exports no request timeout.
+fn released_replica() -> Released {
+    scale().pick(Released::newest(), Released::newest_without("timeout-metric"))
+}
+
+/// The rules and dashboards of [`released_replica`].
+struct ReleasedFiles {
     rules: String,
     dashboards: [String; 2],
 }
 
-impl Released {
-    /// Returns `None` if the Git history lacks that commit.
+impl ReleasedFiles {
+    /// Returns `None` if the Git history lacks the release.
     fn read() -> Option<Self> {
-        let mut command = Command::new("scripts/last-release");
-        command.arg("4e8cfcd");
-        let output = run("scripts/last-release", command, SOON);
-        assert!([0, 77].contains(&output.code), "{output:?}");
-        let files = Path::new(output.stdout.trim()).join("charts/redleader-monitoring/files");
+        let files = released_replica().sources()?.join("charts/redleader-monitoring/files");
         let read = |name| std::fs::read_to_string(files.join(name)).unwrap();
-        (output.code == 0).then(|| Self {
+        Some(Self {
             rules: read("rules.yaml"),
             dashboards: ["dashboards/overview.json", "dashboards/fleet.json"].map(read),
         })
@@ -62,7 +62,7 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn start(released: Option<&Released>) -> Self {
+    fn start(released: Option<&ReleasedFiles>) -> Self {
         let servers = Servers::start(3);
         let proxies = [1, 2, 1, 2].map(|node| Proxy::start(&servers[node].address()));
         let all = servers.urls();
@@ -73,9 +73,7 @@ impl Fixture {
         let replicas = vec![
             options(ONE_LEADER, "app-0", &behind(0)).start(),
             options(ONE_LEADER, "app-1", &behind(0)).args(["--priority", "low"]).start(),
-            options(NO_REPLICAS, "jobs-0", &all)
-                .binary(setting(RELEASED_BINARY).map_or_else(binary, PathBuf::from))
-                .start(),
+            options(NO_REPLICAS, "jobs-0", &all).binary(released_replica().binary().unwrap_or_else(binary)).start(),
             options(NO_LEADER, "backup-0", &behind(2)).start(),
             // Without a common node, both lead.
             options(TWO_LEADERS, "ci-0", &all[..1]).start(),
@@ -136,7 +134,7 @@ fn is_needed(dashboards: &str, series: &str, value: f64) -> bool {
 }
 
 /// Injects faults, checks the alerts, and returns snapshots before, during and after an outage of [`ONE_LEADER`].
-fn run_outage(released: Option<&Released>) -> [Snapshot; 3] {
+fn run_outage(released: Option<&ReleasedFiles>) -> [Snapshot; 3] {
     let fixture = Fixture::start(released);
     let rules = [RULES].into_iter().chain(released.map(|released| released.rules.as_str()));
     let servers: Vec<Prometheus> = rules.map(|rules| fixture.start_prometheus(rules)).collect();
@@ -256,19 +254,19 @@ fn add_synthetic_faults(during: &mut Snapshot) {
     metrics.insert(r#"redleader_publish_errors_total{target="label",code="timeout"}"#.to_owned(), 3.0);
 }
 
-/// Checks that every query of the dashboards of 4e8cfcd returns data from current replicas.
+/// Checks that every query of the released dashboards returns data from current replicas.
 fn check_released_dashboards(boards: &[Json; 2], prometheus: &Prometheus) {
     for (board, lock) in boards.iter().zip([Some(ONE_LEADER), None]) {
         let opened = View { board, lock, range: HOUR, end: END }.open(prometheus);
         for panel in list(&opened["panels"]) {
             for target in list(&panel["targets"]) {
-                assert!(target["series"][0].is_object(), "4e8cfcd: {} {} is empty", panel["title"], target["refId"]);
+                assert!(target["series"][0].is_object(), "released: {} {} is empty", panel["title"], target["refId"]);
             }
         }
     }
 }
 
-/// Checks that Overview shows as much of the replica of 4e8cfcd as of a current one, while both lead.
+/// Checks that Overview shows as much of the released replica as of a current one, while both lead.
 fn check_released_replica(board: &Json, prometheus: &Prometheus) {
     let end = END - 1800;
     let [current, released] =
@@ -284,13 +282,14 @@ fn check_released_replica(board: &Json, prometheus: &Prometheus) {
     }
     let timeout = |board| last_value(panel(board, "Extend latency history"), "request timeout", end);
     assert_eq!(timeout(&current), Some(1.0));
-    assert_eq!(timeout(&released), Some(if setting(RELEASED_BINARY).is_some() { 0.4 } else { 1.0 }));
+    let shows_fallback = released_replica().binary().is_some() && !released_replica().has("timeout-metric");
+    assert_eq!(timeout(&released), Some(if shows_fallback { 0.4 } else { 1.0 }));
 }
 
 #[test]
 #[ignore = "needs Prometheus: make test"]
 fn every_dashboard_query_returns_the_documented_data_from_prometheus() {
-    let released = Released::read();
+    let released = ReleasedFiles::read();
     let mut snapshots = run_outage(released.as_ref());
     add_synthetic_faults(&mut snapshots[1]);
     let [before, during, after] = &snapshots;

@@ -1,7 +1,6 @@
 //! `replicas` on real servers, with real replicas.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::process::Command;
 
 use redleader::Elector;
@@ -9,7 +8,7 @@ use serde_json::{Value as Json, json};
 
 use test_support::resp::Client;
 use test_support::{
-    Flavour, Output, Replica, ReplicaOptions, SOON, Servers, binary, boot_ms, eventually, figure, run, setting,
+    Flavour, Output, Released, Replica, ReplicaOptions, SOON, Servers, binary, boot_ms, eventually, figure, run,
 };
 
 const LOCK: &str = "my-job";
@@ -179,11 +178,12 @@ fn a_frozen_replica_is_counted_and_no_replica_is_an_empty_list() {
 }
 
 #[test]
-fn a_replica_of_4e8cfcd_is_counted_and_does_not_take_the_messages_for_a_release() {
+fn a_release_without_roll_calls_is_counted_and_does_not_take_the_messages_for_a_release() {
     let servers = Servers::start(3);
     let urls = servers.urls();
     let leader = leader(&urls);
-    let old = options("old", &urls).binary(PathBuf::from(setting("REDLEADER_4E8CFCD_BIN").unwrap())).start();
+    let binary = Released::newest_without("roll-call").binary().expect("the release is not built: use make test");
+    let old = options("old", &urls).binary(binary).start();
     old.wait_for_holder(&leader, SOON);
     wait_for_subscribers(&servers, 2);
     let found = listing(&urls);

@@ -1,6 +1,6 @@
-//! The Lease record of 4e8cfcd and of this build, on a real API server.
+//! The Lease record of earlier releases and of this build, on a real API server.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread;
 
 use crate::api_proxy::API_PORT;
@@ -8,17 +8,17 @@ use crate::case::not_run;
 use crate::cluster::Cluster;
 use crate::lease_fixture::{LeaseFixture, Side};
 use crate::release::LONG;
-use crate::released::WITH_LEASE;
-use test_support::{Account, Checker, Replica, eventually, setting, stays_true};
+use test_support::{Account, Checker, Released, Replica, eventually, stays_true};
 
 pub fn both_directions(cluster: &Cluster) {
-    let Some(old) = setting(WITH_LEASE.variable).map(PathBuf::from) else {
-        not_run("after `make test`, which builds the binary of 4e8cfcd")
-    };
-    thread::scope(|scope| {
-        scope.spawn(|| read_each_state(&LeaseFixture::new(cluster, "k10-lease-upgrade"), &old, true));
-        scope.spawn(|| read_each_state(&LeaseFixture::new(cluster, "k10-lease-downgrade"), &old, false));
-    });
+    for release in Released::tested().into_iter().filter(|release| release.has("lease")) {
+        let Some(old) = release.binary() else { not_run("after scripts/build-binaries, which builds the releases") };
+        let fixture = |direction| LeaseFixture::new(cluster, &format!("k10-lease-{direction}-{}", release.position));
+        thread::scope(|scope| {
+            scope.spawn(|| read_each_state(&fixture("upgrade"), &old, true));
+            scope.spawn(|| read_each_state(&fixture("downgrade"), &old, false));
+        });
+    }
 }
 
 /// One build writes each state of the record, and the other one has to act on it.
@@ -59,8 +59,11 @@ fn read_each_state(fixture: &LeaseFixture<'_>, old: &Path, old_writes: bool) {
     let next = fixture.work.wait_written(token, LONG);
     assert_eq!(next.identity, "named");
 
-    let name =
-        if old_writes { "a Lease of 4e8cfcd, read by this build" } else { "a Lease of this build, read by 4e8cfcd" };
+    let name = if old_writes {
+        "a released Lease record, read by this build"
+    } else {
+        "a Lease of this build, read by a release"
+    };
     Checker::check_replicas([&first, &second, &leader, named, preferred]).assert_clean(name);
 }
 

@@ -1,9 +1,10 @@
-//! Checks that this build's charts accept the values of 4e8cfcd.
+//! Checks that this build's charts accept the values of earlier releases.
 
 use crate::cluster::{Cluster, package};
 use crate::release::render;
-use crate::released::WITH_LEASE;
+use crate::released::root_of;
 use crate::typed::keys;
+use test_support::Released;
 
 /// Each chart, with the values that it requires.
 const CHARTS: [(&str, &str); 5] = [
@@ -15,8 +16,15 @@ const CHARTS: [(&str, &str); 5] = [
 ];
 
 pub fn still_accepted(cluster: &Cluster) {
+    // The earlier releases lack some of these charts and values.
+    for release in Released::all().into_iter().filter(|release| release.has("lease")) {
+        check_values_of(cluster, release);
+    }
+}
+
+fn check_values_of(cluster: &Cluster, release: Released) {
     for (chart, required) in CHARTS {
-        let [old, new] = [&WITH_LEASE.root(), package()].map(|root| root.join(chart));
+        let [old, new] = [&root_of(release), package()].map(|root| root.join(chart));
         let (old_keys, new_keys) = (keys(&old), keys(&new));
         assert!(!old_keys.is_empty(), "{chart} had no schema");
         for key in old_keys {
@@ -26,7 +34,7 @@ pub fn still_accepted(cluster: &Cluster) {
         let defaults = old.join("values.yaml");
         let words = ["--kube-version=1.37.0", "-f", &defaults.to_string_lossy(), "--set", required];
         if let Err(err) = render(cluster, &new, &words) {
-            panic!("{chart} rejects the values of 4e8cfcd with {required}: {err}");
+            panic!("{chart} rejects the values of {} with {required}: {err}", release.name);
         }
     }
 }

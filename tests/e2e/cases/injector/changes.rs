@@ -13,8 +13,9 @@ use crate::cluster::{Cluster, must_succeed};
 use crate::foreign::uninstall;
 use crate::pod::{name, role};
 use crate::release::{self, LONG, Release};
-use crate::released::{LAST, tag};
+use crate::released::tag;
 use crate::workload::Workload;
+use test_support::Released;
 use test_support::figures::figure;
 use test_support::scale;
 use test_support::wait::{eventually, let_time_pass};
@@ -179,11 +180,17 @@ pub fn uninstall_and_reinstall(workload: &Workload<'_>) {
 /// Upgrades from the last release to this one and back, with pods of both running together.
 pub fn from_the_last_release(workload: &Workload<'_>) {
     let (release, cluster) = (workload.release, workload.release.cluster);
-    let Some(source) = LAST.source() else { return println!("not run: the injector of the last release") };
+    let Some(source) = Released::newest().sources() else {
+        return println!("not run: the injector of the last release");
+    };
     // The API server has stopped watching ConfigMaps, so in this namespace the old release would get a stale one.
     let place = ["-n", "limits-last"];
     let flags = [&place[..], &["--create-namespace", "--set"]].concat();
-    install(release, &source.join("charts").join(INJECTOR), &[&flags[..], &[&tag(LAST.image)]].concat());
+    install(
+        release,
+        &source.join("charts").join(INJECTOR),
+        &[&flags[..], &[&tag(&Released::newest().image())]].concat(),
+    );
     replace_leader(workload);
     assert_patches_denied(release, "from the last release and back", || {
         upgrade(release, 3, &place);
@@ -192,7 +199,7 @@ pub fn from_the_last_release(workload: &Workload<'_>) {
             "rollback",
             cluster.command("helm").args(["rollback", INJECTOR]).args(place).output().expect("helm runs"),
         );
-        injects(release, |it| it[0]["image"] == LAST.image);
+        injects(release, |it| it[0]["image"] == Released::newest().image());
         replace_leader(workload);
     });
     uninstall(cluster, INJECTOR, place[1]);
