@@ -1,88 +1,132 @@
 //! The optional proxy in front of the app. It passes requests to the local app while this replica leads, holds them
 //! during a change of leader, and otherwise forwards them to the leader's peer port.
 //!
-//! No byte of a request is sent before the leader has admitted it, and no request is sent twice. The proxy has its own
-//! thread, so that load delays neither extends nor probes.
+//! No byte of a request is sent before the leader has admitted it, and no request is sent twice. At rest, the proxy
+//! passes on how a connection ends. At a step-down, a closed connection does not count as finished work.
 //!
-//! A request passes through `server`, `http`, `router`, and then `gate` or `greeting`, which provide an `upstream`.
+//! `server` accepts a connection, and gives it to `http` or `stream`. They ask the `router` for an `upstream`, which
+//! the `gate` opens on the leader, and a `greeting` on a standby. Each `failure` goes to the `log`.
+//!
+//! The proxy has its own thread, so that load delays neither extends nor probes. All its tasks run on that thread,
+//! and share their state without locks.
 
 mod server;
 mod http;
-mod headers;
-mod body;
+mod stream;
 mod router;
 mod gate;
 pub mod greeting;
 mod upstream;
+mod admission;
+mod group;
+mod slots;
 mod socket;
+mod failure;
+mod log;
 mod settings;
 
 use std::io;
-use std::sync::Arc;
+use std::rc::Rc;
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
-use tokio::net::TcpListener;
-use tokio::runtime::Builder;
-use tokio::sync::Semaphore;
+use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
+use tokio::sync::SetOnce;
+use tokio::task::spawn_local;
 
 use crate::clock::BootTimer;
+use crate::driver::requests::Requests;
 use redleader_core::event::StepDown;
 use redleader_core::request::Request;
 
-pub use gate::Gate;
+pub use gate::GateSwitch;
 pub use router::Context;
+pub use server::{Listener, Purpose};
 pub use settings::{Port, Protocol, Settings};
 
 use router::Router;
 
 /// The handle of a running proxy.
-#[derive(Debug)]
-pub struct Proxy(Arc<Router>);
+#[derive(Clone, Debug)]
+pub struct Proxy {
+    gate: Arc<GateSwitch>,
+    requests: Requests,
+    shutdown: Arc<Shutdown>,
+}
+
+/// The two signals of a shutdown between the main thread and the proxy's.
+#[derive(Debug, Default)]
+struct Shutdown {
+    requested: SetOnce<()>,
+    finished: SetOnce<()>,
+}
 
 impl Proxy {
-    /// Starts the proxy's thread. Each listener belongs to a proxy port, or is the peer port. If `is_wrapped`, the
-    /// wrapper opens the gate and reports the end of the work.
+    /// Starts the proxy's thread. If `is_wrapped`, the wrapper opens the gate and reports the end of the work.
     ///
     /// # Errors
     /// Fails if the thread, a timer or a socket cannot be set up.
-    pub fn start(
-        context: Context,
-        listeners: Vec<(Option<Port>, std::net::TcpListener)>,
-        is_wrapped: bool,
-    ) -> io::Result<Self> {
-        let runtime = Builder::new_current_thread().enable_all().build()?;
-        let inside = runtime.enter();
-        let slots = Arc::new(Semaphore::new(context.settings.max_connections));
-        let router = Arc::new(Router::new(context));
-        for (port, listener) in listeners {
-            socket::configure(&listener)?;
-            tokio::spawn(server::accept(TcpListener::from_std(listener)?, port, router.clone(), slots.clone()));
-        }
-        tokio::spawn(router.gate.clone().close_at_step_downs(BootTimer::new()?));
-        if !is_wrapped {
-            tokio::spawn(router.gate.clone().open_at_elections(router.context.requests.clone()));
-        }
-        tokio::spawn(router.clone().follow_holder());
-        drop(inside);
-        std::thread::Builder::new()
-            .name("proxy".into())
-            .spawn(move || runtime.block_on(std::future::pending::<()>()))?;
-        Ok(Self(router))
+    pub fn start(context: Context, listeners: Vec<Listener>, is_wrapped: bool) -> io::Result<Self> {
+        let proxy = Self { gate: Arc::default(), requests: context.requests.clone(), shutdown: Arc::default() };
+        let handle = proxy.clone();
+        let (report, started) = mpsc::sync_channel(1);
+        // The runtime cannot move between threads, so the new thread sets it up. Its receiver is waiting below.
+        std::thread::Builder::new().name("proxy".into()).spawn(move || {
+            match handle.spawn_tasks(context, listeners, is_wrapped) {
+                Ok(runtime) => {
+                    drop(report.send(Ok(())));
+                    runtime.block_on(std::future::pending::<()>());
+                }
+                Err(err) => drop(report.send(Err(err))),
+            }
+        })?;
+        started.recv().map_err(io::Error::other)??;
+        Ok(proxy)
     }
 
-    /// Returns the gate, for the wrapper.
+    fn spawn_tasks(self, context: Context, listeners: Vec<Listener>, is_wrapped: bool) -> io::Result<LocalRuntime> {
+        let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default())?;
+        let _inside = runtime.enter();
+        let router = Rc::new(Router::new(context, self.gate));
+        for listener in listeners {
+            spawn_local(listener.serve(Rc::clone(&router))?);
+        }
+        let timer = BootTimer::new()?;
+        spawn_local(async move {
+            let open_gate = async {
+                if !is_wrapped {
+                    router.gate.open_at_elections(&self.requests).await;
+                }
+            };
+            let close_gate = router.gate.close_at_step_downs(&timer, router.context.timing.stop_timeout());
+            let stop = async {
+                self.shutdown.requested.wait().await;
+                router.stop().await;
+                // This is the only place that sets it.
+                let _ = self.shutdown.finished.set(());
+            };
+            // The gate opens before `follow_holder` wakes the held requests.
+            tokio::join!(biased; open_gate, close_gate, router.follow_holder(), stop);
+        });
+        Ok(runtime)
+    }
+
+    /// Returns the gate's switch, for the wrapper.
     #[must_use]
-    pub fn gate(&self) -> Arc<Gate> {
-        self.0.gate.clone()
+    pub fn gate(&self) -> Arc<GateSwitch> {
+        Arc::clone(&self.gate)
     }
 
     /// Hands over, stops accepting, and waits for the open connections. The election must keep running meanwhile,
     /// because held requests need to find the next leader.
     pub async fn stop(&self) {
-        let resign = Request::Resign { reason: StepDown::Shutdown, cooldown: std::time::Duration::ZERO };
+        let resign = Request::Resign { reason: StepDown::Shutdown, cooldown: Duration::ZERO };
         for request in [Request::Drain, resign] {
             // An error means that the election has ended, which the caller reports.
-            let _ = self.0.context.requests.send(request).await;
+            let _ = self.requests.send(request).await;
         }
-        self.0.stop().await;
+        // A repeated request changes nothing.
+        let _ = self.shutdown.requested.set(());
+        self.shutdown.finished.wait().await;
     }
 }

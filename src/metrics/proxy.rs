@@ -50,20 +50,4 @@ impl ProxyMetrics {
     pub(crate) const fn requests(&self, outcome: Outcome) -> &IntCounter {
         &self.requests[outcome as usize]
     }
-
-    pub(crate) const fn count(&self) -> Count<'_> {
-        Count { metrics: self, outcome: Outcome::Abandoned }
-    }
-}
-
-/// A guard that counts one request when it is dropped, which is how hyper reports a client that has left.
-pub(crate) struct Count<'a> {
-    metrics: &'a ProxyMetrics,
-    pub(crate) outcome: Outcome,
-}
-
-impl Drop for Count<'_> {
-    fn drop(&mut self) {
-        self.metrics.requests(self.outcome).inc();
-    }
 }

@@ -1,128 +1,188 @@
 //! The gate, which opens connections to the local app only while this replica leads. These connections are guarded
 //! work: the lock is released after they have ended.
 
+use std::io;
+use std::net::SocketAddr;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustix::io::Errno;
 use tokio::net::TcpSocket;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
-use tracing::warn;
+use tracing::{error, warn};
 
-use super::greeting::CALL_LIMIT;
-use super::settings::{Port, Protocol};
-use super::socket::{self, Socket};
-use super::upstream::{Destination, Group, MAX_IDLE, Phase, Upstream};
+use super::admission::{Admission, Route};
+use super::group::{Group, Phase};
+use super::socket;
+use super::upstream::Upstream;
 use crate::clock::{self, BootTimer, Moment};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
-use crate::metrics::proxy::ProxyMetrics;
 use redleader_core::leadership::Belief;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
 
 /// The receive buffer of a connection to the app. The app is local, so a small one is fast enough.
 const RECEIVE_BYTES: u32 = 32 * 1024;
+/// The timeout for connecting to the app. It is below that of a call, so that a standby learns the cause.
+const CONNECT_LIMIT: Duration = Duration::from_millis(750);
 
-/// The gate in front of the local app.
-#[derive(Debug)]
-pub struct Gate {
-    watch: Watch,
-    /// The leadership that the gate was opened for and its connections, until the last one has ended.
-    opened: watch::Sender<Option<(Token, Arc<Group>)>>,
-    stop_timeout: Duration,
-    metrics: ProxyMetrics,
+/// The switch that opens the gate. The wrapper uses it from another thread.
+#[derive(Debug, Default)]
+pub struct GateSwitch {
+    /// The leadership that the gate was opened for, until its last work has ended.
+    opened: watch::Sender<Option<Token>>,
 }
 
-impl Gate {
-    pub(super) fn new(watch: Watch, stop_timeout: Duration, metrics: ProxyMetrics) -> Self {
-        Self { watch, opened: watch::Sender::new(None), stop_timeout, metrics }
-    }
-
+impl GateSwitch {
     /// Opens the gate until the leadership with this token ends.
     pub fn open(&self, token: Token) {
-        self.opened.send_replace(Some((token, Group::new(self.stop_timeout, self.metrics.clone()))));
+        self.opened.send_replace(Some(token));
     }
 
-    /// Returns true if the gate is closed and has no connection left.
+    /// Returns true if the gate is closed and the app has no work left from it.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.opened.borrow().is_none()
     }
 
-    /// Waits until [`Gate::is_empty`] is true.
+    /// Waits until [`GateSwitch::is_empty`] is true.
     pub async fn emptied(&self) {
+        // The channel cannot close, because `self` is its sender.
         let _ = self.opened.subscribe().wait_for(Option::is_none).await;
     }
+}
 
-    /// Returns the current leadership if it admits requests. This reads the clock, so a hung election closes the gate.
-    pub(super) fn admitting(&self) -> Option<(Token, Arc<Group>)> {
-        let token = self.watch.leading()?.token;
-        self.opened.borrow().clone().filter(|(opened, _)| *opened == token)
+/// The reason why the gate provides no connection.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum GateError {
+    #[error("this replica does not lead")]
+    NotLeading,
+    #[error("the wrapper has not started the app yet")]
+    NotOpened,
+    #[error("the limit of outgoing connections is reached: raise --proxy-max-connections")]
+    NoSlot,
+    #[error("no local port is free, because too many connections to the app are in TIME_WAIT")]
+    NoPort(#[source] io::Error),
+    #[error("the app accepted no connection within {CONNECT_LIMIT:?}")]
+    TimedOut,
+    #[error("cannot connect to the app")]
+    Connect(#[from] io::Error),
+}
+
+/// The gate in front of the local app.
+#[derive(Debug)]
+pub(super) struct Gate {
+    switch: Arc<GateSwitch>,
+    watch: Watch,
+    /// The connections to the app. Those of one leadership have ended before the gate opens for the next.
+    group: Rc<Group>,
+    outgoing: Arc<Semaphore>,
+}
+
+impl Gate {
+    pub(super) fn new(switch: Arc<GateSwitch>, watch: Watch, outgoing: Arc<Semaphore>) -> Self {
+        Self { switch, watch, group: Rc::default(), outgoing }
     }
 
-    /// Returns a connection to the app if this replica leads, the app accepts it, and one of the `slots` is free.
-    pub(super) async fn admit(&self, port: Port, slots: &Arc<Semaphore>) -> Option<Upstream> {
-        let (token, group) = self.admitting()?;
-        if let Some(upstream) = group.take_idle(port.app) {
-            return Some(upstream);
+    /// Returns the token of the leadership that admits requests now. This reads the clock, so a hung election closes
+    /// the gate.
+    pub(super) fn admitting(&self) -> Result<Token, GateError> {
+        let leading = self.watch.leading().filter(|_| self.group.phase() == Phase::Open);
+        let token = leading.ok_or(GateError::NotLeading)?.token;
+        if *self.switch.opened.borrow() == Some(token) { Ok(token) } else { Err(GateError::NotOpened) }
+    }
+
+    /// Returns a new connection to `app` if this replica leads.
+    pub(super) async fn admit(&self, app: SocketAddr) -> Result<Upstream, GateError> {
+        let token = self.admitting()?;
+        let admission = Admission { token, route: Route::App(self.watch.clone()), member: self.group.join() };
+        let upstream = self.connect(app, Rc::new(admission)).await?;
+        // If a step-down has begun meanwhile, the request belongs to the successor.
+        self.admitting()?;
+        Ok(upstream)
+    }
+
+    /// Opens a connection for a request that has been admitted already.
+    pub(super) async fn connect(&self, app: SocketAddr, admission: Rc<Admission>) -> Result<Upstream, GateError> {
+        let Ok(slot) = Arc::clone(&self.outgoing).try_acquire_owned() else { return Err(GateError::NoSlot) };
+        let socket = if app.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        socket.set_recv_buffer_size(RECEIVE_BYTES)?;
+        socket::configure(&socket)?;
+        let connected = tokio::select! {
+            biased;
+            () = self.group.reached(Phase::Cut) => return Err(GateError::NotLeading),
+            connected = timeout(CONNECT_LIMIT, socket.connect(app)) => connected,
+        };
+        match connected {
+            Ok(Ok(stream)) => Ok(Upstream::new(stream, app, slot, admission)),
+            Ok(Err(err)) if Errno::from_io_error(&err) == Some(Errno::ADDRNOTAVAIL) => Err(GateError::NoPort(err)),
+            Ok(Err(err)) => Err(GateError::Connect(err)),
+            Err(_elapsed) => Err(GateError::TimedOut),
         }
-        let slot = slots.clone().try_acquire_owned().ok()?;
-        let socket = if port.app.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }.ok()?;
-        socket.set_recv_buffer_size(RECEIVE_BYTES).and_then(|()| socket::configure(&socket)).ok()?;
-        let stream = timeout(CALL_LIMIT, socket.connect(port.app)).await.ok()?.ok()?;
-        self.admitting().filter(|(current, _)| *current == token)?;
-        let socket = Socket::new(stream, slot, Some((self.watch.clone(), token)));
-        let upstream = Upstream::new(socket, Destination::App(port.app), token, group);
-        if port.protocol == Protocol::Http { upstream.with_http().await } else { Some(upstream) }
     }
 
     /// Opens the gate in each leadership and reports the end of its work, in a replica without a wrapper.
-    pub(super) async fn open_at_elections(self: Arc<Self>, requests: Requests) {
-        let (mut watch, mut last) = (self.watch.clone(), None);
+    pub(super) async fn open_at_elections(&self, requests: &Requests) {
+        let mut watch = self.watch.clone();
+        let mut last = None;
         while watch.changed().await {
             let Some(token) = watch.leadership().work.filter(|work| last != Some(*work)) else { continue };
             last = Some(token);
-            self.open(token);
-            self.emptied().await;
+            self.switch.open(token);
+            self.switch.emptied().await;
             // After a failed extend, the app's other work keeps the whole grace, as it does without the proxy.
             let is_failing = |belief: Belief| belief.over(clock::now()).is_none_or(|reason| !reason.is_voluntary());
             while watch.belief_of(token).is_some_and(is_failing) && watch.changed().await {}
+            // An error means that the election has ended, which ends this loop too.
             let _ = requests.send(Request::WorkStopped(token)).await;
         }
     }
 
-    /// Empties the gate at each step-down. Connections that outlast the stop timeout or the deadline are cut.
-    pub(super) async fn close_at_step_downs(self: Arc<Self>, timer: BootTimer) {
-        let mut opened = self.opened.subscribe();
-        while let Ok(Some((token, group))) = opened.wait_for(Option::is_some).await.map(|opened| opened.clone()) {
-            let work_until = |belief: Belief| belief.stepping_down.is_none().then_some(belief.work_until);
-            while timeout(MAX_IDLE, self.until(&timer, token, work_until)).await.is_err() {
-                group.close_expired();
-            }
-            group.enter(Phase::Closing);
-            let (limit, cut_before) = (clock::now() + self.stop_timeout, self.metrics.cut.get());
-            tokio::select! {
-                () = group.phase.closed() => {}
-                () = self.until(&timer, token, |belief| Some(belief.deadline.min(limit))) => {}
-            }
-            group.enter(Phase::Cut);
-            group.phase.closed().await;
-            let count = self.metrics.cut.get() - cut_before;
-            if count > 0 {
-                let reason = "they outlasted the step-down, and the app may still be working on their requests";
-                warn!(token, count, reason, "connections cut");
-            }
-            self.opened.send_replace(None);
+    /// Empties the gate at each step-down.
+    pub(super) async fn close_at_step_downs(&self, timer: &BootTimer, stop_timeout: Duration) {
+        let mut opened = self.switch.opened.subscribe();
+        while let Ok(Some(token)) = opened.wait_for(Option::is_some).await.map(|opened| *opened) {
+            self.until(timer, token, |belief| belief.stepping_down.is_none().then_some(belief.work_until)).await;
+            self.drain(timer, token, stop_timeout).await;
+            self.group.enter(Phase::Open);
+            self.switch.opened.send_replace(None);
         }
+    }
+
+    /// Waits for the work of a leadership that is ending. Requests that outlast the stop timeout or the deadline are
+    /// cut.
+    async fn drain(&self, timer: &BootTimer, token: Token, stop_timeout: Duration) {
+        self.group.enter(Phase::Draining);
+        let cut_at = clock::now() + stop_timeout;
+        tokio::select! {
+            () = self.group.emptied() => {}
+            () = self.until(timer, token, |belief| Some(belief.deadline.min(cut_at))) => {}
+        }
+        self.group.enter(Phase::Cut);
+        self.group.emptied().await;
+
+        let requests = self.group.cut_requests.take();
+        if requests > 0 {
+            let reason = "they outlasted the step-down, and the app may still be working on their requests";
+            warn!(token, count = requests, reason, "connections cut");
+        }
+
+        // A closed connection does not show that the app has finished.
+        let busy_until = self.group.busy_until.get();
+        self.until(timer, token, |belief| Some(belief.deadline.min(busy_until))).await;
     }
 
     /// Waits until the time that `end` takes from the leadership with this token, or until there is no such time.
     async fn until(&self, timer: &BootTimer, token: Token, end: impl Fn(Belief) -> Option<Moment>) {
         let mut watch = self.watch.clone();
         while let Some(end) = watch.belief_of(token).and_then(&end).filter(|end| clock::now() < *end) {
-            if !watch.turned(timer, Some(end)).await.unwrap_or(false) {
-                return;
+            match watch.turned(timer, Some(end)).await {
+                Ok(true) => {}
+                Ok(false) => return,
+                Err(err) => return error!(token, %err, "the proxy's timer failed"),
             }
         }
     }

@@ -1,8 +1,9 @@
 //! The protocol of the peer port. The caller sends one line, and sends its request only after the leader has answered
-//! `yes`. A reused address, a mesh that accepts every connection and a missing app therefore never receive a request.
+//! `yes` with the token that the caller saw in the lock. A reused address, a mesh that accepts every connection and a
+//! missing app therefore never receive a request.
 
 use std::fmt;
-use std::io::{self, ErrorKind};
+use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -10,16 +11,17 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::settings::{Port, Protocol};
+use redleader_core::labels;
 use redleader_core::name::{Owner, Replica};
 use redleader_core::reply::Token;
 
-/// The timeout for connecting to the app, and for getting the leader's answer.
-pub(super) const CALL_LIMIT: Duration = Duration::from_secs(1);
-/// The answer that rejects a call.
-pub(super) const NO: &str = "no\n";
+/// The timeout for getting the leader's answer.
+const CALL_LIMIT: Duration = Duration::from_secs(1);
 const VERSION: &str = "redleader-proxy/1";
-/// The limit of a greeting, which fits the longest identity and lock name.
-const MAX_BYTES: usize = 1024;
+/// The limit of a greeting, which fits the longest identity and lock name, and of an answer.
+pub(super) const MAX_BYTES: usize = 1024;
+/// The length of a `yes`. It is fixed, because bytes from the app may follow at once.
+const YES_BYTES: u64 = 25;
 
 /// The first line of a call to the peer port.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,28 +38,30 @@ impl Greeting {
     /// Parses a line with its newline.
     #[must_use]
     pub fn parse(line: &[u8]) -> Option<Self> {
-        let mut words = std::str::from_utf8(line).ok()?.strip_suffix('\n')?.splitn(6, ' ');
-        let (identity, protocol) = (words.next().filter(|word| *word == VERSION).and(words.next())?, words.next()?);
-        let protocol = Protocol::ALL.into_iter().find(|known| known.as_str() == protocol)?;
-        let (app_port, ports) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-        Some(Self { leader: Replica::parse(words.next()?, identity).ok()?, protocol, app_port, ports })
-    }
-
-    /// Reads a greeting. The caller sends nothing else before the answer.
-    pub(super) async fn read(mut from: impl AsyncRead + Unpin) -> Option<Self> {
-        let (mut line, mut length) = (vec![0; MAX_BYTES], 0);
-        while !line[..length].contains(&b'\n') {
-            length += from.read(&mut line[length..]).await.ok().filter(|read| *read > 0)?;
-        }
-        Self::parse(&line[..length])
+        let line = std::str::from_utf8(line).ok()?.strip_suffix('\n')?;
+        // The lock name comes last, because it may contain spaces.
+        let words: Vec<&str> = line.splitn(6, ' ').collect();
+        let [VERSION, identity, protocol, app_port, ports, lock] = words[..] else { return None };
+        Some(Self {
+            leader: Replica::parse(lock, identity).ok()?,
+            protocol: Protocol::ALL.into_iter().find(|known| known.as_str() == protocol)?,
+            app_port: app_port.parse().ok()?,
+            ports: ports.parse().ok()?,
+        })
     }
 
     /// Returns the declared port that the caller asks for. If both sides have only one, its number may differ, as it
     /// does among replicas on one host and in a rollout that changes it.
-    pub(super) fn port(&self, replica: &Replica, ports: &[Port]) -> Option<Port> {
+    pub(super) fn port(&self, replica: &Replica, ports: &[Port]) -> Result<Port, Rejection> {
+        if self.leader != *replica {
+            return Err(Rejection::new(Reason::WrongReplica, "this address belongs to another lock or identity"));
+        }
         let is_only = self.ports == 1 && ports.len() == 1;
         let is_meant = |port: &Port| port.protocol == self.protocol && (is_only || port.app.port() == self.app_port);
-        ports.iter().copied().find(is_meant).filter(|_| self.leader == *replica)
+        ports.iter().copied().find(is_meant).ok_or_else(|| {
+            let detail = format!("the leader has no --proxy for {} to port {}", self.protocol.as_str(), self.app_port);
+            Rejection::new(Reason::UnknownPort, detail)
+        })
     }
 }
 
@@ -68,30 +72,215 @@ impl fmt::Display for Greeting {
     }
 }
 
-/// Returns the answer that admits a call. Its length is fixed, because bytes from the app may follow at once.
-pub(super) fn yes(token: Token) -> String {
-    format!("yes {token:020}\n")
+labels! {
+    /// The word after `no`.
+    pub enum Reason {
+        /// The line was no greeting.
+        BadGreeting = "bad-greeting",
+        /// The greeting names another lock or identity.
+        WrongReplica = "wrong-replica",
+        /// The greeting names no declared port.
+        UnknownPort = "unknown-port",
+        /// The replica does not lead.
+        NotLeading = "not-leading",
+        /// The replica leads, but cannot connect to its app.
+        AppUnavailable = "app-unavailable",
+    }
+}
+
+/// The reason why a call is not admitted.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{detail}")]
+pub struct Rejection {
+    /// The reason, or `None` if the peer's version gives none or one that this version does not know.
+    pub(super) reason: Option<Reason>,
+    detail: String,
+}
+
+impl Rejection {
+    pub(super) fn new(reason: Reason, detail: impl Into<String>) -> Self {
+        Self { reason: Some(reason), detail: detail.into() }
+    }
+}
+
+/// The line with which the peer port answers a greeting.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// The leadership with this token has admitted the call.
+    Yes(Token),
+    /// The call is not admitted.
+    No(Rejection),
+}
+
+impl Answer {
+    /// Parses a line with its newline.
+    #[must_use]
+    pub fn parse(line: &[u8]) -> Option<Self> {
+        let text = std::str::from_utf8(line).ok()?.strip_suffix('\n')?;
+        let (verdict, rest) = text.split_once(' ').unwrap_or((text, ""));
+        match verdict {
+            "yes" => Some(Self::Yes(rest.parse().ok()?)).filter(|yes| yes.to_string().as_bytes() == line),
+            "no" => {
+                let (word, detail) = rest.split_once(' ').unwrap_or((rest, "it gives no reason"));
+                let reason = Reason::ALL.into_iter().find(|known| known.as_str() == word);
+                Some(Self::No(Rejection { reason, detail: detail.to_owned() }))
+            }
+            _ => None,
+        }
+    }
+
+    /// Reads an answer, and no byte after a `yes`.
+    async fn read(mut from: impl AsyncRead + Unpin) -> Result<Self, CallError> {
+        let mut line = Vec::new();
+        (&mut from).take(YES_BYTES).read_to_end(&mut line).await?;
+        if line.starts_with(b"no ") {
+            // The peer closes the connection after a rejection.
+            from.take(MAX_BYTES as u64).read_to_end(&mut line).await?;
+        }
+        Self::parse(&line).ok_or(CallError::NoAnswer)
+    }
+}
+
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Yes(token) => writeln!(f, "yes {token:020}"),
+            Self::No(Rejection { reason, detail }) => writeln!(f, "no {} {detail}", reason.map_or("-", Reason::as_str)),
+        }
+    }
+}
+
+/// The reason why a call has provided no connection.
+#[derive(Debug, thiserror::Error)]
+pub enum CallError {
+    /// The owner value has no peer address.
+    #[error("the leader has no proxy")]
+    NoProxy,
+    /// The backend shows no token for the holder, so its answer could not be recognised.
+    #[error("the leader's token is not known yet")]
+    NoToken,
+    /// The connection failed.
+    #[error("cannot call the leader's peer port: {0}")]
+    Io(io::Error),
+    /// No answer arrived in time.
+    #[error("the leader's peer port did not answer within {CALL_LIMIT:?}: check firewalls and network policies")]
+    TimedOut,
+    /// The connection was closed, or another protocol answered.
+    #[error("the server at the leader's peer address did not answer as a peer port")]
+    NoAnswer,
+    /// The answer was `no`.
+    #[error("the leader's peer port rejected the call: {0}")]
+    Rejected(Rejection),
+    /// The answer was a `yes` from another leadership, possibly that of another workload.
+    #[error("the replica at the leader's peer address has token {answered}, but the lock has token {expected}")]
+    OtherLeadership {
+        /// The holder's token in the backend.
+        expected: Token,
+        /// The token in the answer.
+        answered: Token,
+    },
+}
+
+impl From<io::Error> for CallError {
+    fn from(err: io::Error) -> Self {
+        Self::Io(err)
+    }
+}
+
+/// The leadership that a caller has seen in the backend.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Callee {
+    /// The holder's owner value.
+    pub owner: Owner,
+    /// The holder's token, if the backend shows it.
+    pub token: Option<Token>,
+}
+
+/// A connection to the leader's peer port, after its `yes`.
+#[derive(Debug)]
+pub struct Call {
+    pub(super) stream: TcpStream,
+    pub(super) address: SocketAddr,
+    pub(super) token: Token,
 }
 
 /// Asks the holder of `lock` to admit a connection for `port`, which is one of `ports`.
 ///
 /// # Errors
-/// Fails if the holder has no proxy, cannot be reached, or does not answer `yes` in time.
-pub async fn call(lock: &str, holder: &Owner, port: Port, ports: usize) -> io::Result<(TcpStream, Token)> {
-    let leader = holder.identity().and_then(|identity| Replica::parse(lock, identity).ok());
-    let (leader, address) = leader.zip(holder.address()).ok_or_else(|| io::Error::other("it has no proxy"))?;
+/// Fails if the holder has no proxy, cannot be reached, or does not answer `yes` with its token in time.
+pub async fn call(lock: &str, callee: &Callee, port: Port, ports: usize) -> Result<Call, CallError> {
+    let leader = callee.owner.identity().and_then(|identity| Replica::parse(lock, identity).ok());
+    let (Some(leader), Some(address)) = (leader, callee.owner.address()) else { return Err(CallError::NoProxy) };
+    let expected = callee.token.ok_or(CallError::NoToken)?;
     let greeting = Greeting { leader, protocol: port.protocol, app_port: port.app.port(), ports };
-    tokio::time::timeout(CALL_LIMIT, greet(address, &greeting))
-        .await
-        .unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()))
+    let greeted = async {
+        let mut stream = TcpStream::connect(address).await?;
+        stream.write_all(greeting.to_string().as_bytes()).await?;
+        match Answer::read(&mut stream).await? {
+            Answer::Yes(token) if token == expected => Ok(Call { stream, address, token }),
+            // Workloads on separate backends can have the same lock name and identity, and reuse each other's address.
+            Answer::Yes(answered) => Err(CallError::OtherLeadership { expected, answered }),
+            Answer::No(rejection) => Err(CallError::Rejected(rejection)),
+        }
+    };
+    tokio::time::timeout(CALL_LIMIT, greeted).await.unwrap_or(Err(CallError::TimedOut))
 }
 
-async fn greet(address: SocketAddr, greeting: &Greeting) -> io::Result<(TcpStream, Token)> {
-    let mut stream = TcpStream::connect(address).await?;
-    stream.write_all(greeting.to_string().as_bytes()).await?;
-    let mut answer = String::new();
-    (&mut stream).take(yes(0).len() as u64).read_to_string(&mut answer).await?;
-    let token = answer.strip_prefix("yes ").and_then(|token| token.trim_end().parse().ok());
-    let token = token.filter(|token| yes(*token) == answer);
-    Ok((stream, token.ok_or_else(|| io::Error::other("its peer port rejects the call"))?))
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    fn port(protocol: Protocol, app_port: u16) -> Port {
+        Port { protocol, address: None, number: 9080, app: SocketAddr::from(([10, 0, 0, 7], app_port)) }
+    }
+
+    fn asked(line: &str, ports: &[Port]) -> Result<u16, Option<Reason>> {
+        let replica = Replica::parse("my orders", "a").unwrap();
+        let found = Greeting::parse(line.as_bytes()).unwrap().port(&replica, ports);
+        found.map(|port| port.app.port()).map_err(|rejection| rejection.reason)
+    }
+
+    #[test]
+    fn a_greeting_keeps_the_format_of_the_first_release_with_a_proxy() {
+        let line = "redleader-proxy/1 a http 8080 2 my orders\n";
+        assert_eq!(Greeting::parse(line.as_bytes()).unwrap().to_string(), line);
+        for (valid, invalid) in [("/1", "/2"), ("http", "udp"), ("8080", "65536"), (" my orders", ""), ("\n", "")] {
+            assert_eq!(Greeting::parse(line.replace(valid, invalid).as_bytes()), None, "{invalid:?}");
+        }
+    }
+
+    #[test]
+    fn a_greeting_selects_only_a_declared_port_of_the_named_replica() {
+        let ports = [port(Protocol::Http, 8080), port(Protocol::Tcp, 9090)];
+        assert_eq!(asked("redleader-proxy/1 a tcp 9090 2 my orders\n", &ports), Ok(9090));
+        assert_eq!(asked("redleader-proxy/1 a tcp 8080 2 my orders\n", &ports), Err(Some(Reason::UnknownPort)));
+        assert_eq!(asked("redleader-proxy/1 a http 81 1 my orders\n", &ports), Err(Some(Reason::UnknownPort)));
+        assert_eq!(asked("redleader-proxy/1 a http 81 1 my orders\n", &ports[..1]), Ok(8080));
+        assert_eq!(asked("redleader-proxy/1 b tcp 9090 2 my orders\n", &ports), Err(Some(Reason::WrongReplica)));
+        assert_eq!(asked("redleader-proxy/1 a tcp 9090 2 my\n", &ports), Err(Some(Reason::WrongReplica)));
+    }
+
+    #[test]
+    fn reading_a_yes_leaves_the_apps_first_bytes_unread() {
+        let sent = format!("{}220 hello\r\n", Answer::Yes(Token::MAX));
+        let mut input = sent.as_bytes();
+        assert_eq!(Answer::read(&mut input).now_or_never().unwrap().unwrap(), Answer::Yes(Token::MAX));
+        assert_eq!(input, b"220 hello\r\n");
+    }
+
+    #[test]
+    fn a_rejection_is_understood_with_a_known_reason_an_unknown_one_or_none() {
+        let read = |line: &str| Answer::read(line.as_bytes()).now_or_never().unwrap();
+        let refused = Answer::No(Rejection::new(Reason::AppUnavailable, "10.0.0.7:8080: Connection refused"));
+        assert_eq!(read(&refused.to_string()).unwrap(), refused);
+        for line in ["no\n", "no a-later-reason with a detail\n"] {
+            assert!(matches!(read(line), Ok(Answer::No(Rejection { reason: None, .. }))), "{line:?}");
+        }
+        let endless = format!("no {}\n", "x".repeat(2 * MAX_BYTES));
+        for line in ["", "yes 7\n", "yes +0000000000000000007\n", "HTTP/1.1 400 Bad Request\r\n\r\n", &endless] {
+            assert!(matches!(read(line), Err(CallError::NoAnswer)), "{line:?}");
+        }
+    }
 }

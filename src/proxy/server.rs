@@ -1,83 +1,177 @@
 //! Accepts connections on the proxy ports and the peer port.
 
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::rc::Rc;
 use std::time::Duration;
 
-use hyper::header::HeaderValue;
-use tokio::io::AsyncWriteExt as _;
-use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::spawn_local;
 use tokio::time::timeout;
+use tracing::debug;
 
-use super::greeting::{self, Greeting};
-use super::http::{Client, HEAD_LIMIT};
+use super::failure::describe;
+use super::gate::GateError;
+use super::greeting::{self, Answer, Greeting, Reason, Rejection};
+use super::group::Phase;
+use super::http::{self, HEAD_LIMIT};
+use super::log::Event;
 use super::router::Router;
 use super::settings::{Port, Protocol};
-use super::socket::Socket;
-use super::upstream::{Phase, reach};
+use super::socket::{self, Socket};
+use super::stream::{self, ReadAhead};
+use super::upstream::Upstream;
 use crate::backoff::sleep;
 use crate::clock;
 
 /// The pause after a failed `accept`, which usually means that file descriptors or memory have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
-/// Serves a proxy port, or the peer port if `port` is `None`. Stops accepting while none of the `slots` is free.
-pub(super) async fn accept(listener: TcpListener, port: Option<Port>, router: Arc<Router>, slots: Arc<Semaphore>) {
-    let accepting = async {
-        loop {
-            let Ok((stream, from)) = listener.accept().await else {
-                sleep(ACCEPT_PAUSE).await;
-                continue;
-            };
-            let Ok(slot) = slots.clone().acquire_owned().await else { return };
-            let (router, socket, counted) = (router.clone(), Socket::new(stream, slot, None), router.phase.subscribe());
-            tokio::spawn(async move {
-                router.context.metrics.connections.inc();
-                match port {
-                    Some(port) => serve_client(&router, socket, port, from).await,
-                    None => Box::pin(serve_peer(&router, socket)).await,
+/// The connections that a listener accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// Those of clients, on a proxy port.
+    Proxy(Port),
+    /// Those of other replicas, on the peer port.
+    Peer,
+}
+
+/// A bound port.
+#[derive(Debug)]
+pub struct Listener {
+    /// The connections that it accepts.
+    pub purpose: Purpose,
+    /// The listening socket, in non-blocking mode.
+    pub socket: std::net::TcpListener,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("all {0} connections are open, so idle ones are closed and new ones wait: raise --proxy-max-connections")]
+struct LimitReached(usize);
+
+impl Listener {
+    /// Returns the task that accepts connections until the proxy stops.
+    pub(super) fn serve(self, router: Rc<Router>) -> io::Result<impl Future<Output = ()>> {
+        socket::configure(&self.socket)?;
+        let address = self.socket.local_addr()?;
+        let listener = TcpListener::from_std(self.socket)?;
+        // A shutdown also waits for the connections that the kernel has queued.
+        let member = router.accepted.join();
+        Ok(async move {
+            loop {
+                let accepted = tokio::select! {
+                    biased;
+                    accepted = listener.accept() => accepted,
+                    () = member.group.reached(Phase::Draining) => return,
+                };
+                match accepted {
+                    Ok((stream, from)) => start(&router, self.purpose, address, stream, from).await,
+                    // The client has reset the connection while it was queued.
+                    Err(err) if err.kind() == ErrorKind::ConnectionAborted => debug!(%err, "proxy connection lost"),
+                    Err(err) => {
+                        router.log.error(Event::AcceptFailed, address, &err, None);
+                        sleep(ACCEPT_PAUSE).await;
+                    }
                 }
-                router.context.metrics.connections.dec();
-                drop(counted);
-            });
-        }
-    };
-    tokio::select! {
-        biased;
-        () = accepting => {}
-        () = reach(router.phase.subscribe(), Phase::Closing) => {}
+            }
+        })
     }
 }
 
-async fn serve_client(router: &Arc<Router>, socket: Socket, port: Port, from: SocketAddr) {
-    if port.protocol == Protocol::Http {
-        let address = HeaderValue::try_from(from.ip().to_canonical().to_string()).ok();
-        return Client { router: router.clone(), socket, port, address, admitted: Mutex::default() }.serve().await;
+/// Waits for a slot, and starts the task of a connection that was accepted at `address`.
+async fn start(router: &Rc<Router>, purpose: Purpose, address: SocketAddr, stream: TcpStream, from: SocketAddr) {
+    if router.slots.is_full() {
+        router.log.error(Event::LimitReached, address, &LimitReached(router.context.settings.max_connections), None);
     }
-    let found = router.find(port, &socket, clock::now()).await;
-    router.context.metrics.count().outcome = found.as_ref().map_or_else(|cause| cause.outcome(), |to| to.outcome());
-    if let Ok(upstream) = found {
-        upstream.relay(socket, upstream.socket.clone()).await;
+    let slot = match router.slots.acquire().await {
+        Ok(slot) => slot,
+        Err(err) => return router.log.error(Event::AcceptFailed, address, &err, None),
+    };
+    // A dual-stack listener reports an IPv4 client by a mapped address.
+    let from = SocketAddr::new(from.ip().to_canonical(), from.port());
+    let client = Rc::new(Socket::new(stream, from, slot, None));
+    let member = router.accepted.join();
+    let router = Rc::clone(router);
+    spawn_local(async move {
+        router.context.metrics.connections.inc();
+        // Each path is boxed, so that a connection needs only the memory of its own.
+        match purpose {
+            Purpose::Proxy(port) if port.protocol == Protocol::Http => {
+                Box::pin(http::serve_client(&router, client, port)).await;
+            }
+            Purpose::Proxy(port) => Box::pin(serve_tcp(&router, client, port)).await,
+            Purpose::Peer => Box::pin(serve_peer(&router, client)).await,
+        }
+        router.context.metrics.connections.dec();
+        drop(member);
+    });
+}
+
+async fn serve_tcp(router: &Router, client: Rc<Socket>, port: Port) {
+    match router.find(port, &client, clock::now()).await {
+        Ok(upstream) => relay(router, &client, upstream).await,
+        Err(failure) => router.report(&failure, &client),
     }
+}
+
+async fn relay(router: &Router, client: &Socket, upstream: Upstream) {
+    router.context.metrics.requests(upstream.admission.outcome()).inc();
+    stream::relay(client, upstream, ReadAhead::default(), router).await;
 }
 
 /// Serves a call from another replica. It only ever reaches the local app, so requests cannot loop.
-async fn serve_peer(router: &Arc<Router>, mut socket: Socket) {
-    let admitted = async {
-        let greeting = timeout(HEAD_LIMIT, Greeting::read(socket.clone())).await.ok()??;
-        let port = greeting.port(&router.context.replica, &router.context.settings.ports)?;
-        Some((port, router.gate.admit(port, &router.outgoing).await?))
+async fn serve_peer(router: &Router, caller: Rc<Socket>) {
+    let line = match timeout(HEAD_LIMIT, read_line(&caller)).await {
+        Ok(Some(line)) => line,
+        // A health check or a port scan has closed the connection.
+        Ok(None) => return caller.half_close(),
+        Err(_elapsed) => Vec::new(),
     };
-    let admitted = admitted.await;
-    let answer = admitted.as_ref().map_or_else(|| greeting::NO.to_owned(), |(_, to)| greeting::yes(to.token));
-    let (Ok(()), Some((port, upstream))) = (socket.write_all(answer.as_bytes()).await, admitted) else { return };
-    if port.protocol == Protocol::Http {
-        Client { router: router.clone(), socket, port, address: None, admitted: Mutex::new(Some(upstream)) }
-            .serve()
-            .await;
-    } else {
-        router.context.metrics.count().outcome = upstream.outcome();
-        upstream.relay(socket, upstream.socket.clone()).await;
+    let (port, upstream) = match admit(router, &line).await {
+        Ok(admitted) => admitted,
+        Err(rejection) => return reject(router, &caller, rejection).await,
+    };
+    if caller.write_all(Answer::Yes(upstream.admission.token).to_string().as_bytes()).await.is_err() {
+        // The socket has logged its fault, and the caller has sent nothing.
+        return;
+    }
+    match port.protocol {
+        Protocol::Http => http::serve_replica(router, caller, port, upstream).await,
+        Protocol::Tcp => relay(router, &caller, upstream).await,
+    }
+}
+
+/// Reads up to the end of a greeting, after which the caller waits for the answer. Returns `None` if the connection
+/// ends before that.
+async fn read_line(caller: &Socket) -> Option<Vec<u8>> {
+    let mut line = Vec::new();
+    while !line.contains(&b'\n') && line.len() < greeting::MAX_BYTES {
+        match caller.read(|| greeting::MAX_BYTES - line.len()).await {
+            Ok(chunk) if !chunk.is_empty() => line.extend(chunk),
+            Ok(_) | Err(_) => return None,
+        }
+    }
+    Some(line)
+}
+
+async fn admit(router: &Router, line: &[u8]) -> Result<(Port, Upstream), Rejection> {
+    let greeting = Greeting::parse(line).ok_or_else(|| {
+        Rejection::new(Reason::BadGreeting, "this is the peer port, and clients must use a proxy port")
+    })?;
+    let port = greeting.port(&router.context.replica, &router.context.settings.ports)?;
+    match router.gate.admit(port.app).await {
+        Ok(upstream) => Ok((port, upstream)),
+        Err(err @ GateError::NotLeading) => Err(Rejection::new(Reason::NotLeading, err.to_string())),
+        Err(err) => Err(Rejection::new(Reason::AppUnavailable, format!("{}: {}", port.app, describe(&err)))),
+    }
+}
+
+async fn reject(router: &Router, caller: &Socket, rejection: Rejection) {
+    // The other two reasons occur in every handover or start of the app, and the caller logs them if they last.
+    if !matches!(rejection.reason, Some(Reason::NotLeading | Reason::AppUnavailable)) {
+        router.log.error(Event::CallRejected, router.context.settings.peer_address, &rejection, Some(caller.address));
+    }
+    if caller.write_all(Answer::No(rejection).to_string().as_bytes()).await.is_ok() {
+        caller.half_close();
     }
 }

@@ -1,6 +1,6 @@
 //! The proxy's settings.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use redleader_core::labels;
 
@@ -25,6 +25,13 @@ pub struct Port {
     pub number: u16,
     /// The app's address.
     pub app: SocketAddr,
+}
+
+impl Port {
+    /// Returns the address that the port listens on.
+    pub(super) fn listen_address(self) -> SocketAddr {
+        SocketAddr::new(self.address.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), self.number)
+    }
 }
 
 /// The settings from the `--proxy` flags.

@@ -1,166 +1,294 @@
-//! A TCP socket that the proxy can inspect and close while hyper reads and writes it.
+//! A TCP socket that remembers how its peer has ended the connection.
+//!
+//! A socket is reset when it is dropped, unless [`Socket::half_close`] has marked its output as complete. No error
+//! path, and not even a crash of the process, can therefore make a broken transfer look complete.
 
+use std::cell::Cell;
+use std::future::poll_fn;
 use std::io::{self, ErrorKind, IoSlice};
+use std::net::SocketAddr;
 use std::os::fd::AsFd;
-use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::{Errno, ioctl_fionread};
 use rustix::net::{Shutdown, shutdown, sockopt};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
+use socket2::SockRef;
+use tokio::io::{Interest, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::SetOnce;
+use tracing::debug;
 
+use super::admission::Admission;
+use super::slots::Slot;
 use crate::clock::{self, Moment};
-use crate::driver::watch::Watch;
-use redleader_core::reply::Token;
 
 /// The idle time before the first TCP keepalive probe, which detects a peer whose host is gone.
 const KEEPALIVE: Duration = Duration::from_secs(60);
 
 /// The limit of one read, and of the kernel's queue of unsent bytes. Both bound the memory that a slow reader ties up.
 /// It is below 16 KiB, because hyper doubles its buffer after a read has filled it.
-const CHUNK_BYTES: u32 = 16 * 1024 - 1;
+pub(super) const CHUNK_BYTES: usize = 16 * 1024 - 1;
 
-/// A shared handle to a socket.
-#[derive(Clone, Debug)]
-pub(super) struct Socket(Arc<Mutex<State>>);
+/// The time that a peer gets to receive the last bytes before a reset, which discards them.
+pub(super) const DELIVERY_LIMIT: Duration = Duration::from_secs(5);
 
-#[derive(Debug)]
-struct State {
-    /// The socket and its share of the connection limit, or `None` after an abort.
-    open: Option<(TcpStream, OwnedSemaphorePermit)>,
-    /// For a connection to the app, the leadership after whose deadline every write fails.
-    leadership: Option<(Watch, Token)>,
-    times: Times,
-    half_closes_after_read: bool,
+/// The reason why a socket can no longer be written to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Fault {
+    #[error("{0}")]
+    Os(Errno),
+    #[error("the deadline of the leadership has passed")]
+    Deadline,
 }
 
-/// The times of a socket's activity.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Times {
-    pub(super) read: Moment,
-    pub(super) written: Moment,
-    /// The first read since the last write.
-    pub(super) reading_since: Option<Moment>,
+/// A connected socket.
+#[derive(Debug)]
+pub(super) struct Socket {
+    // Fields are dropped in this order, so the socket is closed before a step-down stops waiting for it.
+    stream: TcpStream,
+    /// The admission of an outgoing connection.
+    admission: Option<Rc<Admission>>,
+    _slot: Slot,
+    /// The address of the peer.
+    pub(super) address: SocketAddr,
+    /// The first fault. The kernel reports it only once, to whichever call comes first.
+    fault: SetOnce<Fault>,
+    last_received: Cell<Option<Moment>>,
+    last_sent: Cell<Option<Moment>>,
+    is_half_closed: Cell<bool>,
 }
 
 /// Sets the options of a socket. Accepted sockets inherit those of their listener.
 pub(super) fn configure(socket: impl AsFd) -> io::Result<()> {
     sockopt::set_tcp_nodelay(&socket, true)?;
+    sockopt::set_socket_linger(&socket, Some(Duration::ZERO))?;
     // This only saves memory, and gVisor may lack it.
-    let _ = socket2::SockRef::from(&socket).set_tcp_notsent_lowat(CHUNK_BYTES);
+    if let Err(err) = SockRef::from(&socket).set_tcp_notsent_lowat(CHUNK_BYTES as u32) {
+        debug!(%err, "cannot limit a socket's unsent bytes");
+    }
     sockopt::set_socket_keepalive(&socket, true)?;
     Ok(sockopt::set_tcp_keepidle(&socket, KEEPALIVE)?)
 }
 
 impl Socket {
-    pub(super) fn new(stream: TcpStream, slot: OwnedSemaphorePermit, leadership: Option<(Watch, Token)>) -> Self {
-        let times = Times { read: clock::now(), written: Moment::default(), reading_since: None };
-        let state = State { open: Some((stream, slot)), leadership, times, half_closes_after_read: false };
-        Self(Arc::new(Mutex::new(state)))
-    }
-
-    pub(super) fn times(&self) -> Times {
-        self.state().times
-    }
-
-    /// Returns true if the kernel reports one of these events now.
-    pub(super) fn has(&self, events: PollFlags) -> bool {
-        let at_once = Timespec::default();
-        let is_ready = |stream: &TcpStream| poll(&mut [PollFd::new(stream, events)], Some(&at_once)) == Ok(1);
-        self.state().stream().map_or(true, |stream| is_ready(&stream))
-    }
-
-    /// Half-closes the socket as soon as the peer has spoken last. Node.js drops a half-closed connection but keeps
-    /// working, so an earlier half-close would hide a request in flight.
-    pub(super) fn half_close_when_answered(&self) {
-        let mut state = self.state();
-        state.half_closes_after_read = true;
-        if state.times.written < state.times.read {
-            state.half_close();
+    pub(super) fn new(stream: TcpStream, address: SocketAddr, slot: Slot, admission: Option<Rc<Admission>>) -> Self {
+        Self {
+            stream,
+            admission,
+            _slot: slot,
+            address,
+            fault: SetOnce::new(),
+            last_received: Cell::new(None),
+            last_sent: Cell::new(None),
+            is_half_closed: Cell::new(false),
         }
     }
 
-    /// Resets the connection, which discards unsent data and shows the peer that the exchange is incomplete.
-    pub(super) fn abort(&self) {
-        if let Some((stream, _)) = self.state().open.take() {
-            // If this fails, the socket is closed in the usual way.
-            let _ = sockopt::set_socket_linger(&stream, Some(Duration::ZERO));
+    pub(super) fn fault(&self) -> Option<Fault> {
+        self.fault.get().copied()
+    }
+
+    /// Returns the time at which a byte or FIN was last read.
+    pub(super) fn last_received(&self) -> Option<Moment> {
+        self.last_received.get()
+    }
+
+    /// Returns the time at which a byte or FIN was last written.
+    pub(super) fn last_sent(&self) -> Option<Moment> {
+        self.last_sent.get()
+    }
+
+    /// Returns true if this side has sent its FIN.
+    pub(super) fn is_half_closed(&self) -> bool {
+        self.is_half_closed.get()
+    }
+
+    /// Returns the number of bytes that have arrived and were not read yet.
+    pub(super) fn unread_bytes(&self) -> usize {
+        match ioctl_fionread(&self.stream) {
+            Ok(count) => count as usize,
+            Err(errno) => {
+                self.record(Fault::Os(errno));
+                0
+            }
         }
     }
 
-    /// Half-closes the socket, and discards input until the peer closes it or `limit` has passed. Closing with unread
-    /// input would send a reset, which can destroy a response that the peer has not read yet.
-    pub(super) async fn linger(mut self, limit: Duration) {
-        let _ = self.shutdown().await;
-        let _ = tokio::time::timeout(limit, tokio::io::copy(&mut self, &mut tokio::io::sink())).await;
+    /// Returns true if a read would return bytes, the end of the input or an error now.
+    pub(super) fn has_input(&self) -> bool {
+        self.reports(PollFlags::IN)
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl State {
-    fn stream(&mut self) -> io::Result<Pin<&mut TcpStream>> {
-        self.open.as_mut().map(|(stream, _)| Pin::new(stream)).ok_or_else(|| ErrorKind::ConnectionAborted.into())
+    /// Returns true if the peer's FIN or reset has arrived, even behind unread bytes.
+    pub(super) fn is_closed(&self) -> bool {
+        self.reports(PollFlags::RDHUP)
     }
 
-    fn half_close(&mut self) {
-        // This fails only if the connection is already closed.
-        let _ = self.stream().map(|stream| shutdown(&*stream, Shutdown::Write));
+    /// Waits until the peer's FIN or reset has arrived, even behind unread bytes.
+    pub(super) async fn closed(&self) {
+        // The socket is not registered for urgent data, so this interest is met only when its input is closed.
+        self.check_for_fault(Interest::PRIORITY).await;
     }
-}
 
-impl AsyncRead for Socket {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let mut state = self.state();
-        ready!(Pin::new(&mut state.stream()?.take(CHUNK_BYTES.into())).poll_read(cx, buf))?;
-        let now = clock::now();
-        state.times.read = now;
-        state.times.reading_since.get_or_insert(now);
-        if std::mem::take(&mut state.half_closes_after_read) {
-            state.half_close();
+    /// Waits until the connection has been reset or has otherwise failed.
+    pub(super) async fn broken(&self) -> Fault {
+        tokio::select! {
+            biased;
+            fault = self.fault.wait() => return *fault,
+            () = self.check_for_fault(Interest::ERROR) => {}
         }
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncWrite for Socket {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        self.poll_write_vectored(cx, &[IoSlice::new(buf)])
+        *self.fault.wait().await
     }
 
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let (mut state, now) = (self.state(), clock::now());
-        // Check the clock for each write: after a freeze, this task may run before the gate has closed.
-        if let Some((watch, token)) = &state.leadership
-            && watch.belief_of(*token).is_none_or(|belief| belief.deadline <= now)
+    pub(super) fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<Result<(), Fault>> {
+        self.stream.poll_read_ready(cx).map_err(|err| self.record_error(&err))
+    }
+
+    /// Reads into `buffer`. If that stays empty, the peer has closed its side in an orderly way.
+    pub(super) fn poll_read(&self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<Result<(), Fault>> {
+        let count = loop {
+            ready!(self.poll_readable(cx))?;
+            match self.stream.try_read_buf(buffer) {
+                Ok(count) => break count,
+                Err(err) if err.kind() == ErrorKind::WouldBlock => {}
+                Err(err) => return Poll::Ready(Err(self.record_error(&err))),
+            }
+        };
+        // After a reset has been reported to another call, a read returns 0. EPIPE means that a FIN came first.
+        if count == 0
+            && let Some(fault) = self.fault().filter(|fault| *fault != Fault::Os(Errno::PIPE))
         {
-            return Poll::Ready(Err(ErrorKind::TimedOut.into()));
+            return Poll::Ready(Err(fault));
         }
-        let written = ready!(state.stream()?.poll_write_vectored(cx, bufs))?;
-        state.times = Times { written: now, reading_since: None, ..state.times };
-        Poll::Ready(Ok(written))
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        true
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if buffer.remaining() > 0 {
+            // A short read has emptied the kernel's queue. Tell tokio, which saves a read that would block.
+            let _always_would_block =
+                self.stream.try_io(Interest::READABLE, || Err::<(), _>(ErrorKind::WouldBlock.into()));
+        }
+        self.last_received.set(Some(clock::now()));
         Poll::Ready(Ok(()))
     }
 
-    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.state().half_close();
-        Poll::Ready(Ok(()))
+    /// Reads at most `limit()` bytes, and waits forever if that is 0. An empty result is the end of the input.
+    pub(super) async fn read(&self, limit: impl Fn() -> usize) -> Result<Vec<u8>, Fault> {
+        poll_fn(|cx| {
+            // An idle connection needs no buffer.
+            ready!(self.poll_readable(cx))?;
+            let limit = limit().min(CHUNK_BYTES);
+            if limit == 0 {
+                return Poll::Pending;
+            }
+            let mut space = [std::mem::MaybeUninit::uninit(); CHUNK_BYTES];
+            let mut buffer = ReadBuf::uninit(&mut space[..limit]);
+            ready!(self.poll_read(cx, &mut buffer))?;
+            Poll::Ready(Ok(buffer.filled().to_vec()))
+        })
+        .await
+    }
+
+    pub(super) fn poll_write(&self, cx: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<Result<usize, Fault>> {
+        loop {
+            self.check_may_send()?;
+            ready!(self.stream.poll_write_ready(cx)).map_err(|err| self.record_error(&err))?;
+            match self.stream.try_write_vectored(slices) {
+                Ok(count) => {
+                    self.last_sent.set(Some(clock::now()));
+                    return Poll::Ready(Ok(count));
+                }
+                Err(err) if err.kind() == ErrorKind::WouldBlock => {}
+                Err(err) => return Poll::Ready(Err(self.record_error(&err))),
+            }
+        }
+    }
+
+    pub(super) async fn write_all(&self, mut bytes: &[u8]) -> Result<(), Fault> {
+        while !bytes.is_empty() {
+            let count = poll_fn(|cx| self.poll_write(cx, &[IoSlice::new(bytes)])).await?;
+            bytes = &bytes[count..];
+        }
+        Ok(())
+    }
+
+    /// Sends a FIN, and lets the kernel deliver the remaining output after the socket has been dropped.
+    pub(super) fn half_close(&self) {
+        // After a failed write, a FIN would make the truncated output look complete.
+        if self.is_half_closed.get() || self.check_may_send().is_err() {
+            return;
+        }
+        let closed =
+            sockopt::set_socket_linger(&self.stream, None).and_then(|()| shutdown(&self.stream, Shutdown::Write));
+        match closed {
+            Ok(()) => {
+                self.is_half_closed.set(true);
+                self.last_sent.set(Some(clock::now()));
+            }
+            // The peer has reset the connection. That is the fault to record, and not this call's ENOTCONN.
+            Err(errno) => {
+                self.take_error();
+                self.record(Fault::Os(errno));
+            }
+        }
+    }
+
+    /// Makes the drop of this socket a reset, even after [`Socket::half_close`].
+    pub(super) fn reset_on_drop(&self) {
+        if let Err(errno) = sockopt::set_socket_linger(&self.stream, Some(Duration::ZERO)) {
+            self.record(Fault::Os(errno));
+        }
+    }
+
+    /// Waits until the kernel has sent all output, so that a reset discards none of it.
+    pub(super) async fn sent(&self) {
+        let is_writable = || if self.reports(PollFlags::OUT) { Ok(()) } else { Err(ErrorKind::WouldBlock.into()) };
+        let sent = async {
+            // With this threshold, the socket is writable only while it has no unsent byte.
+            SockRef::from(&self.stream).set_tcp_notsent_lowat(1)?;
+            self.stream.async_io(Interest::WRITABLE, is_writable).await
+        };
+        if let Err(err) = sent.await {
+            self.record_error(&err);
+        }
+    }
+
+    fn check_may_send(&self) -> Result<(), Fault> {
+        if self.admission.as_ref().is_some_and(|admission| admission.is_past_deadline()) {
+            self.record(Fault::Deadline);
+        }
+        self.fault().map_or(Ok(()), Err)
+    }
+
+    /// Waits for `interest`, and then records the socket's pending error, if it has one.
+    async fn check_for_fault(&self, interest: Interest) {
+        if let Err(err) = self.stream.ready(interest).await {
+            self.record_error(&err);
+        }
+        self.take_error();
+    }
+
+    fn take_error(&self) {
+        if let Err(errno) = sockopt::socket_error(&self.stream).flatten() {
+            self.record(Fault::Os(errno));
+        }
+    }
+
+    /// Returns true if the kernel reports one of these events or an error now.
+    fn reports(&self, events: PollFlags) -> bool {
+        let at_once = Timespec::default();
+        poll(&mut [PollFd::new(&self.stream, events)], Some(&at_once)) == Ok(1)
+    }
+
+    fn record_error(&self, err: &io::Error) -> Fault {
+        self.record(Fault::Os(Errno::from_io_error(err).unwrap_or(Errno::IO)))
+    }
+
+    /// Records the first fault, and returns it. Later ones are its consequences.
+    fn record(&self, fault: Fault) -> Fault {
+        if self.fault.set(fault).is_ok() {
+            debug!(address = %self.address, error = %fault, "proxy connection broken");
+        }
+        self.fault().unwrap_or(fault)
     }
 }

@@ -31,7 +31,7 @@ use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::output::exit::ExitCode;
 use crate::output::log::LogSettings;
-use crate::proxy::Gate;
+use crate::proxy::GateSwitch;
 use redleader_core::event::StepDown;
 use redleader_core::name::Identity;
 use redleader_core::reply::Token;
@@ -85,7 +85,7 @@ pub struct Wrapper {
     hooks: Backoff,
     state: Rc<WorkState>,
     /// The proxy's gate, which opens after `--on-elected` and empties before CMD is stopped.
-    gate: Option<Arc<Gate>>,
+    gate: Option<Arc<GateSwitch>>,
     /// The number of consecutive times that CMD has failed soon after its start.
     failures: u32,
     /// True if CMD has been started, in this or an earlier leadership.
@@ -159,7 +159,7 @@ impl Wrapper {
         watch: Watch,
         requests: Requests,
         state: Rc<WorkState>,
-        gate: Option<Arc<Gate>>,
+        gate: Option<Arc<GateSwitch>>,
     ) -> io::Result<Self> {
         set_child_subreaper(Some(getpid()))?;
         // Do not forward ignored signals. With a terminal, `Suspension` handles Ctrl-Z.

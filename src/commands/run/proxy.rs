@@ -7,7 +7,7 @@ use tracing::{info, warn};
 use super::error::RunError;
 use crate::config::Config;
 use crate::http::{self, Endpoints};
-use crate::proxy::{Context, Proxy, Settings};
+use crate::proxy::{Context, Listener, Proxy, Purpose, Settings};
 use redleader_core::name::Replica;
 
 /// Starts the proxy, if it is configured, and adds its metrics to `endpoints`.
@@ -19,9 +19,11 @@ pub(super) fn start(
 ) -> Result<Option<Proxy>, RunError> {
     let Some(settings) = &config.proxy else { return Ok(None) };
     let peer = settings.peer_address;
-    let mut listeners = vec![(None, http::bind_for_proxy("--peer-address", Some(peer.ip()), peer.port())?)];
+    let socket = http::bind_for_proxy("--peer-address", Some(peer.ip()), peer.port())?;
+    let mut listeners = vec![Listener { purpose: Purpose::Peer, socket }];
     for port in &settings.ports {
-        listeners.push((Some(*port), http::bind_for_proxy("--proxy", port.address, port.number)?));
+        let socket = http::bind_for_proxy("--proxy", port.address, port.number)?;
+        listeners.push(Listener { purpose: Purpose::Proxy(*port), socket });
     }
     // If files are scarce, accepted connections get the larger share, because idle ones need no outgoing connection.
     let files = http::spare_files();

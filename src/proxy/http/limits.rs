@@ -1,0 +1,21 @@
+//! The limits of a message's head.
+
+/// The limits for the heads that one connection receives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct HeadLimits {
+    pub(super) bytes: usize,
+    pub(super) headers: usize,
+}
+
+impl HeadLimits {
+    /// The limits for a client.
+    pub(super) const REQUEST: Self = Self { bytes: 64 * 1024, headers: 256 };
+    /// The limits for the app.
+    pub(super) const RESPONSE: Self = Self { bytes: 256 * 1024, headers: 256 };
+
+    /// Returns the limits for another replica, which passes on whatever it has accepted. It adds headers of its own,
+    /// and may add a space and a carriage return to each line.
+    pub(super) const fn between_replicas(self) -> Self {
+        Self { bytes: self.bytes + 4 * 1024, headers: self.headers + 8 }
+    }
+}

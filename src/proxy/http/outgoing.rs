@@ -1,0 +1,90 @@
+//! The HTTP client on an upstream connection. The connection belongs to one client connection, because apps attach
+//! state to it, such as an NTLM login.
+
+use std::error::Error;
+use std::rc::Rc;
+
+use hyper::body::Bytes;
+use hyper::client::conn::http1::{Builder, SendRequest};
+use tokio::task::{JoinHandle, spawn_local};
+use tracing::debug;
+
+use super::body::Relayed;
+use super::limits::HeadLimits;
+use super::wire::Wire;
+use crate::proxy::admission::Route;
+use crate::proxy::failure::describe;
+use crate::proxy::upstream::Upstream;
+
+/// The requests that a connection has carried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum History {
+    New,
+    /// It has carried a request before, so the app may regard it as idle and close it at any time.
+    Reused,
+}
+
+/// An HTTP connection to the app or the leader. Dropping it resets the connection, which leaves no port in TIME_WAIT.
+#[derive(Debug)]
+pub(super) struct Outgoing {
+    pub(super) upstream: Upstream,
+    pub(super) wire: Rc<Wire>,
+    pub(super) sender: SendRequest<Relayed>,
+    pub(super) history: History,
+    driver: Driver,
+}
+
+/// The task in which hyper reads and writes the connection. Its result is the input that it read beyond a 101.
+#[derive(Debug)]
+struct Driver(JoinHandle<Bytes>);
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Outgoing {
+    pub(super) async fn start(upstream: Upstream) -> Result<Self, hyper::Error> {
+        let limits = match upstream.admission.route {
+            Route::App(_) => HeadLimits::RESPONSE,
+            Route::Leader(_) => HeadLimits::RESPONSE.between_replicas(),
+        };
+        let mut builder = Builder::new();
+        builder.max_buf_size(limits.bytes).max_headers(limits.headers);
+        builder.preserve_header_case(true).title_case_headers(true);
+        // Browsers and curl accept such responses. hyper writes them to the client in a valid form.
+        builder.allow_spaces_after_header_name_in_responses(true);
+        builder.allow_obsolete_multiline_headers_in_responses(true);
+        builder.ignore_invalid_headers_in_responses(true);
+
+        let wire = Wire::new(Rc::clone(&upstream.socket));
+        let (sender, mut connection) = builder.handshake(wire.io()).await?;
+        let address = upstream.socket.address;
+        let driver = Driver(spawn_local(async move {
+            // An error during an exchange goes to that exchange, and not here.
+            if let Err(err) = (&mut connection).await {
+                debug!(%address, error = describe(&err), "idle proxy connection lost");
+            }
+            connection.into_parts().read_buf
+        }));
+        Ok(Self { upstream, wire, sender, history: History::New, driver })
+    }
+
+    /// Returns false if the server has closed the connection or has sent something unasked. This asks the kernel,
+    /// because hyper may not have noticed it yet.
+    pub(super) fn is_usable(&self) -> bool {
+        !self.sender.is_closed() && !self.upstream.socket.has_input()
+    }
+
+    /// Ends HTTP after a 101, and returns the bytes that followed the response.
+    pub(super) async fn upgrade(mut self) -> Result<(Upstream, Bytes), Box<dyn Error>> {
+        // hyper first writes the rest of the request's body.
+        let read_ahead = tokio::select! {
+            biased;
+            finished = &mut self.driver.0 => finished?,
+            cut = self.upstream.cut() => return Err(cut.into()),
+        };
+        Ok((self.upstream, read_ahead))
+    }
+}

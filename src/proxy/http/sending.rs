@@ -1,0 +1,108 @@
+//! Sends a request exactly once. It gets another connection only if nothing of it was written.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use hyper::body::Incoming;
+use hyper::{Method, Request, Response, Version};
+use tracing::debug;
+
+use super::body::{Progress, Relayed};
+use super::exchange::{Exchange, Interruption, Stage};
+use super::headers;
+use super::outgoing::{History, Outgoing};
+use super::source::Source;
+use super::wire::Wire;
+use crate::backoff::{Backoff, sleep};
+use crate::clock;
+use crate::proxy::failure::{Cause, Failure, describe};
+use crate::proxy::router::{MAX_PAUSE, MIN_PAUSE, Router};
+use crate::proxy::settings::Port;
+
+/// The head of the response to a request that was sent, or the reason why there is none.
+pub(super) type Head = Result<Response<Incoming>, Interruption>;
+
+/// A request and its connection.
+#[derive(Debug)]
+pub(super) struct Sent {
+    pub(super) outgoing: Outgoing,
+    pub(super) method: Method,
+    pub(super) version: Version,
+    upload: Progress,
+}
+
+impl Sent {
+    pub(super) fn exchange<'a>(&'a self, client: &'a Wire) -> Exchange<'a> {
+        Exchange { client, server: &self.outgoing, method: &self.method, upload: &self.upload }
+    }
+}
+
+/// The result of giving a request to one connection.
+enum Attempt {
+    Written(Head),
+    /// The server had closed the connection before any of the request was written.
+    Unsent(Request<Relayed>),
+}
+
+/// The parts of a session that send a request.
+pub(super) struct Sender<'a> {
+    pub(super) router: &'a Router,
+    pub(super) client: &'a Rc<Wire>,
+    pub(super) port: Port,
+    pub(super) source: &'a mut Source,
+}
+
+impl Sender<'_> {
+    /// Sends the request, and waits for the head of its response. A failure means that the app has not received it.
+    pub(super) async fn send(self, request: Request<Incoming>) -> Result<(Sent, Head), Failure> {
+        let since = clock::now();
+        let mut backoff = Backoff::new(MIN_PAUSE);
+        let mut request = request.map(Relayed::new);
+        loop {
+            let outgoing = self.source.take(self.router, self.port, &self.client.socket, since).await?;
+            let upload = request.body().progress();
+            let mut sent = Sent { outgoing, method: request.method().clone(), version: request.version(), upload };
+            request = match attempt(&mut sent, request, self.client).await {
+                Attempt::Written(head) => return Ok((sent, head)),
+                Attempt::Unsent(request) => request,
+            };
+            if clock::now().since(since) >= self.router.hold_limit() {
+                let error = "the app closes each connection, or sends data, before the request: is it an HTTP server?";
+                return Err(Failure::new(Cause::AppUnavailable, sent.outgoing.upstream.socket.address, error));
+            }
+            let history = sent.outgoing.history;
+            self.source.retry(sent.outgoing);
+            if history == History::New {
+                sleep(backoff.pause(MAX_PAUSE)).await;
+            }
+        }
+    }
+}
+
+async fn attempt(sent: &mut Sent, mut request: Request<Relayed>, client: &Wire) -> Attempt {
+    let outgoing = &mut sent.outgoing;
+    if !outgoing.is_usable() {
+        return Attempt::Unsent(request);
+    }
+    request.headers_mut().insert(headers::TOKEN, outgoing.upstream.admission.token.into());
+    request.body_mut().send_to(&outgoing.wire);
+    outgoing.wire.expect_message();
+    let response = outgoing.sender.try_send_request(request);
+    let exchange = sent.exchange(client);
+    let mut err = tokio::select! {
+        biased;
+        responded = response => match responded {
+            Ok(response) => return Attempt::Written(Ok(response)),
+            Err(err) => err,
+        },
+        interruption = exchange.interruption(Stage::Head) => return Attempt::Written(Err(interruption)),
+    };
+    // hyper returns a request only if it has written none of it.
+    match err.take_message() {
+        Some(request) => {
+            debug!(error = describe(err.error()), "the request gets a new connection");
+            Attempt::Unsent(request)
+        }
+        None => Attempt::Written(Err(Interruption::Server(Arc::new(err.into_error())))),
+    }
+}
