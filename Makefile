@@ -61,9 +61,9 @@ profile:
 soak:
 	@$(MAKE) test mutants model SCALE=soak
 
-# SECONDS, SEED, SEEDS, FIRST and LINES are read from the environment.
+# SECONDS, SEED, SEEDS, FIRST and LINES are read from the environment. Each test runs for SECONDS, so all start at once.
 sim:
-	@cargo test -p redleader-core --profile sim --test sim histories -- --nocapture
+	@cargo test -p redleader-core --profile sim --test sim histories -- --nocapture --test-threads=16
 
 # PLANT is read from the environment. `planted-bugs` and `sim-mutants` are aliases.
 mutants planted-bugs sim-mutants:

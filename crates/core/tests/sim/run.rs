@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Mutex;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, mpsc};
+use std::time::Duration;
 
 use crate::contention::find_slow_election;
 use crate::fault::{KINDS, names};
@@ -71,13 +73,15 @@ pub fn seeds() -> u64 {
 }
 
 /// Returns the seeds that `SEED`, or `FIRST` with `SECONDS` or `SEEDS`, select. `count` is the default of `SEEDS`.
+///
+/// With `SECONDS`, the iterator reads the clock, so the caller must run each seed before it takes the next.
 pub fn selected_seeds(count: u64) -> impl Iterator<Item = u64> {
     let (only, began) = (numeric_setting("SEED"), started());
     let (seconds, count) = (numeric_setting("SECONDS"), numeric_setting("SEEDS").unwrap_or(count));
     let first = only.or_else(|| numeric_setting("FIRST")).unwrap_or(1);
     (first..).take_while(move |seed| match (only, seconds) {
         (Some(_), _) => *seed == first,
-        (None, Some(seconds)) => began.elapsed().as_secs() < seconds,
+        (None, Some(seconds)) => *seed == first || began.elapsed().as_secs() < seconds,
         (None, None) => *seed < first + count,
     })
 }
@@ -422,4 +426,23 @@ fn the_same_seed_produces_the_same_history() {
         let (other, _) = history(seed, None, Trace::on(), u64::MAX, steps());
         assert_eq!((one.digest, one.steps, one.now), (other.digest, other.steps, other.now), "seed {seed}");
     }
+}
+
+/// Runs this executable as `make sim SECONDS=1` does. So few seeds may miss the required coverage, so only the end of
+/// the run is checked.
+#[test]
+fn a_run_with_a_duration_ends() {
+    /// The limit for a run of one second, on a host that gives the simulator only its idle time.
+    const LIMIT: Duration = Duration::from_secs(300);
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    command.args(["histories", "--test-threads=16"]).env_clear().env("SECONDS", "1");
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let stdout = child.stdout.take().unwrap();
+    let (sender, ended) = mpsc::channel();
+    std::thread::spawn(move || sender.send(std::io::read_to_string(stdout)));
+    let output = ended.recv_timeout(LIMIT);
+    child.kill().unwrap();
+    child.wait().unwrap();
+    let output = output.expect("the run has ended").unwrap();
+    assert!(output.contains("histories_of_each_row_stay_within_the_documented_gap ... ok"), "{output}");
 }

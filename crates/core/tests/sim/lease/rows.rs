@@ -392,20 +392,43 @@ pub fn failure(seed: u64, omits_uid: bool) -> Option<String> {
 
 #[test]
 fn histories_of_each_row_stay_within_the_documented_gap() {
-    let seeds = Vec::from_iter(selected_seeds((seeds() / 8).max(100)));
-    let mut failures = Vec::new();
-    for (row, ttl) in SHARED_ROWS.iter().chain(LEASE_ROWS).flat_map(|row| TTLS.map(|ttl| (row, ttl))) {
-        let results: Vec<_> = seeds.iter().map(|seed| run(row, ttl, *seed, false)).collect();
-        let (gap, bound) = results.iter().flatten().copied().max().unwrap_or_default();
-        println!("{:>6} of {:>6} ms, TTL {} s: {}", gap / MILLISECOND, bound / MILLISECOND, ttl / SECOND, row.fault);
-        failures.extend(results.into_iter().filter_map(Result::err).take(2));
+    let rows = || SHARED_ROWS.iter().chain(LEASE_ROWS).flat_map(|row| TTLS.map(|ttl| (row, ttl)));
+    let mut totals = Vec::from_iter(rows().map(|_| RowTotals::default()));
+    let mut count = 0;
+    // With `SECONDS`, the seeds end when the time is up, so each must be used before the next is drawn.
+    for seed in selected_seeds((seeds() / 8).max(100)) {
+        count += 1;
+        for ((row, ttl), totals) in rows().zip(&mut totals) {
+            totals.add(run(row, ttl, seed, false));
+        }
     }
+    for ((row, ttl), totals) in rows().zip(&totals) {
+        let (gap, bound) = totals.longest;
+        println!("{:>6} of {:>6} ms, TTL {} s: {}", gap / MILLISECOND, bound / MILLISECOND, ttl / SECOND, row.fault);
+    }
+    let failures = Vec::from_iter(totals.iter().flat_map(|totals| &totals.failures));
     assert!(failures.is_empty(), "{failures:#?}");
     let rows = SHARED_ROWS.len() + LEASE_ROWS.len();
-    figure(
-        "simulation of failure modes on a Lease",
-        &format!("{rows} rows with {} seeds each: 0 violations", seeds.len()),
-    );
+    figure("simulation of failure modes on a Lease", &format!("{rows} rows with {count} seeds each: 0 violations"));
+}
+
+/// The results of one row at one TTL.
+#[derive(Default)]
+struct RowTotals {
+    /// The longest gap, and its bound.
+    longest: (u64, u64),
+    /// The first two violations.
+    failures: Vec<String>,
+}
+
+impl RowTotals {
+    fn add(&mut self, result: Verdict<(u64, u64)>) {
+        match result {
+            Ok(gap) => self.longest = self.longest.max(gap),
+            Err(failure) if self.failures.len() < 2 => self.failures.push(failure),
+            Err(_) => {}
+        }
+    }
 }
 
 #[test]
