@@ -9,8 +9,8 @@ use serde_json::json;
 use test_support::witness::after_setup;
 
 use test_support::{
-    Checker, FakeKubernetes, OverlapMeter, Port, Replica, ReplicaOptions, Rng, Servers, TempDir, Timers, boot_ms,
-    eventually, figure, let_time_pass, pod_path, scale, with_timers_from,
+    Checker, FakeKubernetes, OverlapMeter, Port, Replica, ReplicaOptions, Rng, Servers, TempDir, Timers, Track,
+    boot_ms, eventually, figure, let_time_pass, pod_path, scale, terms, with_timers_from,
 };
 
 const SOON: Duration = Duration::from_secs(90);
@@ -68,9 +68,24 @@ impl Pod {
         }
     }
 
-    fn restart_sidecar(&mut self) {
+    /// Kills the sidecar, starts it again, and returns the leaderships of the dead process.
+    fn restart_sidecar(&mut self) -> Track {
+        let logged_at = eventually("the log shows the sidecar's state", SOON, || self.log_is_current_at());
         self.sidecar.kill9();
-        self.sidecar = self.options.clone().start();
+        self.sidecar.wait_exit(SOON);
+        let dead = std::mem::replace(&mut self.sidecar, self.options.clone().start());
+        // A step-down just before the kill may be missing from the log. A leadership without a logged end therefore
+        // counts until the last time at which the sidecar is known to have led.
+        Track { terms: terms(dead.identity(), &dead.log(), Some(logged_at)), ..dead.track() }
+    }
+
+    /// Returns a time just before now if the log and `/leader` agree on the sidecar's leadership.
+    fn log_is_current_at(&self) -> Option<u64> {
+        let asked_at = boot_ms();
+        let report = self.sidecar.leader_json();
+        let reported = report["token"].as_u64().filter(|_| report["leading"] == true);
+        let logged = self.sidecar.track().terms.iter().find(|term| term.end.is_none()).map(|term| term.token);
+        (reported == logged).then_some(asked_at)
     }
 
     fn works(&self) -> bool {
@@ -147,13 +162,14 @@ fn random_failures(check: Check) {
     with_timers_from(TTL, |timers| {
         let (nodes, mut rng) = (Servers::start(1), Rng::seeded("app-failures"));
         let mut pods = ["a", "b", "c"].map(|name| Pod::start(&nodes, name, timers, check));
-        // A killed sidecar may not have logged its last step-down, so exclusion is checked through `/readyz`.
-        let (meter, mut waits) = (OverlapMeter::of(pods.iter().map(|pod| &pod.sidecar)), Vec::new());
+        let meter = OverlapMeter::of(pods.iter().map(|pod| &pod.sidecar));
+        let mut dead = Vec::new();
+        let mut waits = Vec::new();
         for _ in 0..scale().pick(3, 100) {
             for _ in 0..5 {
                 let pod = &mut pods[*rng.pick(&[0, 1, 2])];
                 match rng.between(0, 3) {
-                    0 => pod.restart_sidecar(),
+                    0 => dead.push(pod.restart_sidecar()),
                     1 => pod.start_app(),
                     _ => pod.stop_app(),
                 }
@@ -169,6 +185,7 @@ fn random_failures(check: Check) {
             waits.push(wait_for_work(&pods, boot_ms()));
         }
         assert!(meter.finish() > 0, "the meter has seen a leader");
+        Checker::check_with(&dead, pods.iter().map(|pod| &pod.sidecar)).assert_clean("random app failures");
         let (longest, bound) = (*waits.iter().max().unwrap(), grace(timers) + timers.ttl);
         figure(
             &format!("random app failures, {check:?}"),
