@@ -6,6 +6,7 @@ use std::time::Duration;
 use redleader_core::event::StepDown;
 use redleader_core::moment::micros;
 use redleader_core::request::Request;
+use redleader_core::timing::Timing;
 use test_model::api_server::{Faults, Outage, Watch, Webhook};
 use test_model::figures::figure;
 use test_model::rng::Rng64;
@@ -447,6 +448,29 @@ fn the_outage_tolerance_holds_at_every_phase_and_is_tight() {
             assert!(survives(kind, phase, t.outage_tolerance()), "{kind:?} {phase} µs after an extend, with {t:?}");
         }
         assert!(!survives(Outage::Drops, 0, ttl * 7 / 10 - t.grace()), "the tolerance is understated with {t:?}");
+    }
+}
+
+/// Checks the guide's table. A real host needs time to reconnect, so the outages here are one second longer.
+#[test]
+fn a_leader_survives_each_documented_outage_with_a_second_to_spare() {
+    const GUIDE: &str = include_str!("../../../../../docs/guides/lease-backend.md");
+    let seconds = |cell: &str| Some(Duration::from_secs_f64(cell.trim().strip_suffix(" s")?.parse().ok()?));
+    let parse = |line: &str| <[Duration; 3]>::try_from(Vec::from_iter(line.split('|').filter_map(seconds))).ok();
+    let table = Vec::from_iter(GUIDE.lines().filter_map(parse));
+    assert!(!table.is_empty(), "the guide has no table of outages");
+    for [ttl, grace, documented] in table {
+        let timers = Timers { ttl: micros(ttl), round_trip: 2 * MILLISECOND };
+        let mut config = timers.config();
+        config.grace = Some(grace);
+        // The worst outage begins with an extend, before or after the server has applied it.
+        for (kind, phase) in (0..20).flat_map(|step| Outage::ALL.map(|kind| (kind, timers.round_trip * step / 20))) {
+            let mut world = World::new(Rng64::new(phase), timers, REPLICAS, 0);
+            world.slots.iter_mut().for_each(|slot| slot.timing = Timing::new(&config).unwrap());
+            elect_at(&mut world, phase).unwrap();
+            outage(&mut world, kind, micros(documented) + SECOND).unwrap();
+            assert_eq!(stays(&mut world, timers.ttl), Ok(()), "{kind:?} for {documented:?} with a TTL of {ttl:?}");
+        }
     }
 }
 

@@ -1,6 +1,10 @@
 //! The documented timers of a Lease, in microseconds. They are computed here, so that no bound depends on the core that
 //! it checks.
 
+use std::time::Duration;
+
+use redleader_core::timing::TimingConfig;
+
 use super::{MILLISECOND, SECOND};
 
 #[derive(Clone, Copy, Debug)]
@@ -11,6 +15,11 @@ pub struct Timers {
 }
 
 impl Timers {
+    /// Returns the settings of a replica with this TTL and the default timers.
+    pub const fn config(self) -> TimingConfig {
+        TimingConfig::with_ttl(Duration::from_micros(self.ttl)).for_lease()
+    }
+
     pub const fn extend_interval(self) -> u64 {
         self.ttl / 5
     }

@@ -2,7 +2,6 @@
 //! Every step checks mutual exclusion and token order, and measures the time without a working leader.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use redleader_core::DeadHolder;
 use redleader_core::cas::{Call, Entry, Response, Stored};
@@ -10,7 +9,7 @@ use redleader_core::moment::Moment;
 use redleader_core::name::Owner;
 use redleader_core::reply::{Kind, Token};
 use redleader_core::request::Request;
-use redleader_core::timing::{Timing, TimingConfig};
+use redleader_core::timing::Timing;
 use test_model::api_server::{Faults, Server};
 use test_model::clock::Clock;
 use test_model::figures::setting;
@@ -33,6 +32,8 @@ pub struct Slot {
     process: Process,
     generation: u64,
     pub clock: Clock,
+    /// The timers of the next process that starts in this slot.
+    pub timing: Timing,
     /// True for a process wrapper, and false for a sidecar.
     pub is_wrapper: bool,
     paused_until: u64,
@@ -76,7 +77,6 @@ pub enum Input {
 
 pub struct World {
     pub timers: Timers,
-    timing: Timing,
     pub rng: Rng64,
     pub now: u64,
     pub steps: u64,
@@ -127,6 +127,7 @@ impl World {
             process: Process::Dead,
             generation: 0,
             clock: Clock::new(100 * SECOND * (at as u64 + 1), 0),
+            timing: Timing::new(&timers.config()).unwrap(),
             is_wrapper: at % 2 == 1,
             paused_until: 0,
             cut_until: 0,
@@ -137,7 +138,6 @@ impl World {
         };
         Self {
             timers,
-            timing: Timing::new(&TimingConfig::with_ttl(Duration::from_micros(timers.ttl)).for_lease()).unwrap(),
             rng,
             now: 0,
             steps: 0,
@@ -312,10 +312,10 @@ impl World {
         let slot = &mut self.slots[at];
         let now = Moment::from_micros(slot.clock.read(self.now));
         let dead_holder =
-            if slot.is_wrapper { DeadHolder::Wrapper } else { DeadHolder::Sidecar { min_tenure: self.timing.ttl() } };
+            if slot.is_wrapper { DeadHolder::Wrapper } else { DeadHolder::Sidecar { min_tenure: slot.timing.ttl() } };
         slot.generation += 1;
         slot.process = if at < self.ours {
-            Process::Redleader(Box::new(Replica::new(at, &self.timing, dead_holder, now, self.rng.next())))
+            Process::Redleader(Box::new(Replica::new(at, &slot.timing, dead_holder, now, self.rng.next())))
         } else {
             Process::Go(ClientGo::new(&format!("go-{at}")))
         };
