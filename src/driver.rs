@@ -81,8 +81,9 @@ enum Next {
 
 impl Driver {
     fn change(&mut self, act: impl FnOnce(&mut Core, Moment)) {
-        let now = clock::now();
-        self.believed_until = self.publisher.change(|core| act(core, now));
+        // The clock is read under the readers' mutex. With an earlier time, the core could extend a leadership that a
+        // reader has meanwhile seen end (rule 12).
+        self.believed_until = self.publisher.change(|core| act(core, clock::now()));
         self.has_changed = true;
     }
 

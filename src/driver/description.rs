@@ -18,7 +18,7 @@ pub(super) struct Description {
 
 impl Describe for Description {
     fn describe(&self) -> ReplicaInfo {
-        let (leadership, now) = (self.watch.leadership(), self.watch.now());
+        let (leadership, now) = self.watch.snapshot();
         let role = match leadership.belief(now) {
             Some(_) if leadership.is_leading(now) => State::Leader,
             Some(_) => State::SteppingDown,

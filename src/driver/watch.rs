@@ -160,6 +160,15 @@ impl Watch {
         self.shared.latest().leadership()
     }
 
+    /// Returns a snapshot of the election, and the time at which to evaluate it. Both are read under one mutex, so a
+    /// leadership that is over at that time is over for good (protocol rule 12). With separate calls, an extend between
+    /// them could make a leader appear to have stepped down.
+    #[must_use]
+    pub fn snapshot(&self) -> (Arc<Leadership>, Moment) {
+        let mut latest = self.shared.latest();
+        (latest.leadership(), clock::now())
+    }
+
     /// Returns the leadership and the time, and promises its validity for at most `limit` (protocol rule 27). Both
     /// happen under one mutex, so that no release can come between them.
     #[cfg(feature = "program")]
@@ -203,13 +212,15 @@ impl Watch {
         }
     }
 
-    /// Returns this replica's leadership if its work may run now.
+    /// Returns this replica's leadership if its work may run now. A leadership that was withheld once is never returned
+    /// again, because the clock is read under the mutex.
     pub(crate) fn leading(&self) -> Option<Belief> {
-        let belief = self.shared.latest().view.belief();
-        belief.filter(|belief| belief.over(clock::now()).is_none())
+        let latest = self.shared.latest();
+        latest.view.belief().filter(|belief| belief.over(clock::now()).is_none())
     }
 
-    /// Returns the leadership with this token until it has been ended, even if its deadline has passed.
+    /// Returns the leadership with this token until it has been ended, even if its deadline has passed. To conclude
+    /// that one of its times has passed, read the clock before this call (see [`Belief::over`]).
     #[cfg(feature = "program")]
     pub(crate) fn belief_of(&self, token: redleader_core::reply::Token) -> Option<Belief> {
         self.shared.latest().view.belief().filter(|belief| belief.token == token)
@@ -402,6 +413,39 @@ mod tests {
         let ended = ends_in(before + Duration::from_secs(60));
         assert!(before <= ended && ended <= clock::now());
         assert_eq!(ends_in(before), before);
+    }
+
+    /// Extends each leadership at the last moment, as the core may, while a reader looks for its end.
+    #[test]
+    fn a_leadership_that_a_reader_has_seen_end_does_not_return() {
+        const WORK: Duration = Duration::from_micros(20);
+        let readers: [fn(&Watch) -> bool; 2] = [Watch::is_leading, |watch| {
+            let (leadership, now) = watch.snapshot();
+            leadership.is_leading(now)
+        }];
+        for leads in readers.into_iter().cycle().take(200) {
+            let (publisher, watch) = channel(leadership(Some(clock::now() + WORK * 10)));
+            let extend = |shown: &mut Leadership| {
+                let now = clock::now();
+                if shown.is_leading(now) {
+                    *shown = leadership(Some(now + WORK));
+                }
+            };
+            let work_until = || watch.leadership().belief.as_ref().unwrap().work_until;
+            let ends_at = clock::now() + WORK * 100;
+            let seen_over_at = std::thread::scope(|scope| {
+                scope.spawn(|| {
+                    while clock::now() < work_until().min(ends_at) {
+                        let last_moment = work_until() - Duration::from_micros(3);
+                        while clock::now() < last_moment {}
+                        publisher.change(extend);
+                    }
+                });
+                while leads(&watch) {}
+                clock::now()
+            });
+            assert!(work_until() <= seen_over_at, "the leadership was extended after a reader had seen it end");
+        }
     }
 
     #[test]

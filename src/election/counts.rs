@@ -32,7 +32,8 @@ impl ElectorMetrics {
     }
 
     pub(super) fn render(&self, watch: &crate::driver::watch::Watch) -> String {
-        self.0.render(&watch.leadership(), watch.now(), watch.last_tick())
+        let (leadership, now) = watch.snapshot();
+        self.0.render(&leadership, now, watch.last_tick())
     }
 }
 

@@ -174,7 +174,7 @@ impl Elector {
     /// program holds the lock.
     #[must_use]
     pub fn leader(&self) -> Option<String> {
-        let (leadership, now) = (self.watch.leadership(), self.watch.now());
+        let (leadership, now) = self.watch.snapshot();
         let other = leadership.holder(now).and_then(|holder| holder.owner.identity());
         leadership.is_leading(now).then(|| self.identity.as_str()).or(other).map(str::to_owned)
     }
@@ -199,7 +199,8 @@ impl Elector {
     /// Returns a one-line description of this replica's state, such as the reason why no leader has been elected yet.
     #[must_use]
     pub fn status(&self) -> String {
-        self.watch.reason(&self.watch.leadership(), self.watch.now())
+        let (leadership, now) = self.watch.snapshot();
+        self.watch.reason(&leadership, now)
     }
 
     /// Returns the metrics in the Prometheus text format. Requires the `metrics` feature.

@@ -40,10 +40,9 @@ pub struct Endpoints {
 }
 
 impl Endpoints {
-    /// Returns the leadership and the time at which to evaluate it. The clock is read last, so that an expired
-    /// leadership never appears valid.
+    /// Returns the leadership and the time at which to evaluate it.
     pub(super) fn leadership(&self) -> (Arc<Leadership>, Moment) {
-        (self.watch.leadership(), self.watch.now())
+        self.watch.snapshot()
     }
 }
 

@@ -30,7 +30,11 @@ pub(super) async fn drained(State(endpoints): State<Arc<Endpoints>>) -> Response
 pub(super) async fn wait(endpoints: &Endpoints) -> Response {
     sleep(ROUTING_DELAY).await;
     let mut watch = endpoints.watch.clone();
-    while watch.leadership().state(watch.now()) == SteppingDown && watch.changed().await {}
+    let is_stepping_down = || {
+        let (leadership, now) = endpoints.leadership();
+        leadership.state(now) == SteppingDown
+    };
+    while is_stepping_down() && watch.changed().await {}
     let (leadership, now) = endpoints.leadership();
     line(StatusCode::OK, watch.reason(&leadership, now))
 }

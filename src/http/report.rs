@@ -146,11 +146,10 @@ impl Report {
         }
     }
 
-    /// Builds an informational report, which promises nothing. The clock is read last, so that an expired leadership
-    /// never appears valid.
+    /// Builds an informational report, which promises nothing.
     #[must_use]
     pub fn current(reporter: &Reporter, watch: &Watch) -> Self {
-        let (leadership, now) = (watch.leadership(), watch.now());
+        let (leadership, now) = watch.snapshot();
         Self { reason: watch.reason(&leadership, now), ..Self::of(reporter, &leadership, now) }
     }
 

@@ -52,7 +52,7 @@ pub(super) async fn follow(
     watch.started(Watch::PUBLISH_WITHIN).await;
     let (mut is_first, mut label) = (true, KeptLabel::default());
     loop {
-        let (leadership, now) = (watch.leadership(), watch.now());
+        let (leadership, now) = watch.snapshot();
         let snapshot =
             Snapshot { keeps_label: has_proxy && label.observe(&leadership, now), ..tracker.observe(&leadership, now) };
         snapshots.send_if_modified(|last| {

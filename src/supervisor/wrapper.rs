@@ -340,6 +340,7 @@ impl Wrapper {
         }
     }
 
+    /// Returns the phase of a leadership. `now` was read before the snapshot, so any phase but the first is final.
     fn phase(&self, token: Token, now: Moment) -> LeadershipPhase {
         let leadership = self.watch.leadership();
         let Some(belief) = leadership.belief.as_ref().filter(|belief| belief.token == token) else {

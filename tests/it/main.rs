@@ -21,6 +21,7 @@ mod retries;
 /// The rules of docs/concepts/protocol.md: scripts, cleanup, and how leaderships begin and end.
 mod protocol {
     mod failed_acquires;
+    mod final_step_down;
     mod go_redsync;
     mod shutdown;
     mod losses;

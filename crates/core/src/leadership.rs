@@ -49,6 +49,9 @@ pub struct Belief {
 
 impl Belief {
     /// Returns the reason why the work has to stop, or `None` while it may continue.
+    ///
+    /// A reason is final for this leadership if the belief was still the current one at `now` or later (rule 12). A
+    /// reader therefore must not read the clock after the belief, because an extend can come between the two.
     #[must_use]
     pub fn over(&self, now: Moment) -> Option<StepDown> {
         let by_time = if now < self.deadline { StepDown::RenewTimeout } else { StepDown::Expired };

@@ -42,6 +42,7 @@ bugs! {
     NoCleanUp
     DeadlineFromReply
     DeadlineComesBack
+    StepDownComesBack
     SplitSleeps
     UnknownIsVote
     QuorumOfReachable
@@ -101,20 +102,21 @@ pub use switch::{enable, has};
 
 #[cfg(redleader_mutants)]
 mod switch {
-    use std::sync::atomic::{AtomicU64, Ordering};
+    use std::sync::atomic::{AtomicBool, Ordering};
 
     use super::Bug;
 
-    static ACTIVE: AtomicU64 = AtomicU64::new(0);
+    static ACTIVE: [AtomicBool; Bug::ALL.len()] = [const { AtomicBool::new(false) }; Bug::ALL.len()];
 
     /// Enables these mutants and disables all others.
     pub fn enable(bugs: impl IntoIterator<Item = Bug>) {
-        ACTIVE.store(bugs.into_iter().fold(0, |bits, bug| bits | 1 << bug as u32), Ordering::SeqCst);
+        ACTIVE.iter().for_each(|is_active| is_active.store(false, Ordering::SeqCst));
+        bugs.into_iter().for_each(|bug| ACTIVE[bug as usize].store(true, Ordering::SeqCst));
     }
 
     /// Returns true if this mutant is enabled.
     #[must_use]
     pub fn has(bug: Bug) -> bool {
-        ACTIVE.load(Ordering::Relaxed) & 1 << bug as u32 != 0
+        ACTIVE[bug as usize].load(Ordering::Relaxed)
     }
 }

@@ -24,7 +24,7 @@ pub enum Readiness {
 /// A request to the election.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Request {
-    /// The guarded work of this leadership has stopped.
+    /// The guarded work of this leadership has stopped. A leader that has not begun to step down does so now.
     WorkStopped(Token),
     /// The guarded work of this leadership was killed but is still running. Keep the lock until it has stopped.
     WorkSurvives(Token),

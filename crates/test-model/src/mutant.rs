@@ -72,6 +72,7 @@ mutants! {
         NoCleanUp: "aborted attempts are not cleaned up",
         DeadlineFromReply: "the deadline is counted from the reply",
         DeadlineComesBack: "a deadline can be extended after it has passed",
+        StepDownComesBack: "a reply that is read after the work had to stop lets the leadership continue",
         SplitSleeps: "after a split vote, candidates sleep until the keys expire",
         UnknownIsVote: "an unknown reply counts as a vote",
         QuorumOfReachable: "the quorum only counts reachable nodes",

@@ -33,7 +33,7 @@ impl Wrapper {
             if self.is_election_over {
                 return Ok(ControlFlow::Break(ExitCode::Success.code()));
             }
-            let (leadership, now) = (self.watch.leadership(), clock::now());
+            let (leadership, now) = self.watch.snapshot();
             if let Some(token) = leadership.work {
                 return Ok(ControlFlow::Continue(token));
             }

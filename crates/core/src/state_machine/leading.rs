@@ -89,16 +89,23 @@ impl Core {
         Duration::from_micros(every - self.config.seed % every)
     }
 
-    /// Ends a leadership whose deadline has passed. Every input handler calls this first (rule 12).
+    /// Applies what readers have already concluded from the clock: a leadership whose deadline has passed is over, and
+    /// one whose work had to stop is stepping down. Every input handler calls this first, so that no reply can take
+    /// either back (rule 12).
     pub(super) fn expire(&mut self, now: Moment) {
         if has(Bug::DeadlineComesBack) {
             return;
         }
-        if let Phase::Leading(leading) = &self.phase
-            && now >= leading.deadline
-        {
+        let Phase::Leading(leading) = &self.phase else { return };
+        if leading.deadline <= now {
             let reason = leading.stopping.as_ref().map_or(StepDown::Expired, |stopping| stopping.reason);
-            self.end_leadership(now, reason);
+            return self.end_leadership(now, reason);
+        }
+        if has(Bug::StepDownComesBack) {
+            return;
+        }
+        if leading.work_until(self.timing()) <= now {
+            self.step_down(now, StepDown::RenewTimeout);
         }
     }
 
@@ -236,6 +243,7 @@ impl Core {
                 return self.end_leadership(now, reason);
             }
         } else if work_until <= now {
+            // This input has moved the deadline back.
             return self.step_down(now, StepDown::RenewTimeout);
         } else if leading.yields_at.is_some_and(|at| at <= now) {
             self.step_down(now, StepDown::AppUnhealthy);
@@ -346,6 +354,9 @@ impl Core {
         }
         self.eligibility.work = None;
         self.eligibility.work_survives = false;
+        // Work never starts twice in one leadership. If it has stopped unasked, on the time of an outdated deadline,
+        // the leader would otherwise keep the lock without doing anything.
+        self.step_down(now, StepDown::RenewTimeout);
         match &self.phase {
             Phase::Leading(Leading { stopping: Some(stopping), .. }) if !stopping.reason.is_voluntary() => {
                 let reason = stopping.reason;

@@ -11,6 +11,7 @@ use crate::timing::{Timing, TimingConfig};
 
 mod cooldown;
 mod health;
+mod step_down;
 mod waiting;
 
 const TIME_0: u64 = 1_700_000_000_000_000;

@@ -14,6 +14,7 @@ use redleader_core::request::Request;
 use redleader_core::{Action, Core};
 
 use crate::event::{Event, ProcessId};
+use crate::readers::Readers;
 use crate::wire::{Tag, WireId};
 use crate::world::World;
 use test_model::clock::Clock;
@@ -82,6 +83,7 @@ pub struct Process {
     /// The number of requests so far.
     pub request_count: u64,
     pub inbox: VecDeque<Input>,
+    pub readers: Readers,
     /// The scheduled times of the core's timer and each link's timer, so that none is scheduled twice.
     pub core_timer: Option<u64>,
     pub link_timers: Vec<Option<u64>>,

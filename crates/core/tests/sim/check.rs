@@ -32,19 +32,20 @@ impl World {
             is_stepping_down: belief.stepping_down.is_some(),
         });
         self.candidates[slot].published = new;
+        if let Some(process) = &mut self.candidates[slot].process
+            && let Err(violation) = process.readers.publish(now, leadership.belief.as_ref())
+        {
+            self.fail(&format!("candidate {slot}: {violation}"));
+        }
         let Some(belief) = new else { return };
         if now >= belief.deadline {
             self.fail(&format!("candidate {slot}: a belief is published after its deadline"));
         }
         match old.filter(|old| old.token == belief.token) {
-            Some(old) => {
-                if now >= old.deadline {
-                    self.fail(&format!("candidate {slot}: a belief that had ended came back"));
-                }
-                if old.is_stepping_down && !belief.is_stepping_down {
-                    self.fail(&format!("candidate {slot}: a step-down was taken back"));
-                }
+            Some(old) if now >= old.deadline => {
+                self.fail(&format!("candidate {slot}: a belief that had ended came back"));
             }
+            Some(_) => {}
             None => self.check_no_other_leader(slot, belief.token),
         }
         self.check_validities(slot, leadership);

@@ -22,6 +22,7 @@ mod failure_modes;
 mod fault;
 mod lease;
 mod other_locks;
+mod readers;
 mod replication;
 mod profile;
 mod run;

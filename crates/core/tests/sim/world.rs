@@ -15,6 +15,7 @@ use redleader_core::{Core, CoreConfig, DeadHolder, LockConfig};
 use crate::candidate::{Candidate, Feed, Process, Ticks};
 use crate::event::{Due, Event, ProcessId};
 use crate::profile::{ClockOf, Profile, micros};
+use crate::readers::Readers;
 use crate::trace::Trace;
 use crate::wire::{Path, Wire};
 use test_model::clock::Clock;
@@ -439,6 +440,7 @@ impl World {
             wires: Vec::new(),
             request_count: 0,
             inbox: VecDeque::new(),
+            readers: Readers::default(),
             core_timer: None,
             link_timers: vec![None; links.len()],
             grants: vec![VecDeque::new(); links.len()],

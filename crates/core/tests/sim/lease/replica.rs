@@ -12,6 +12,7 @@ use redleader_core::reply::{Op, Operation, Outcome, Token};
 use redleader_core::timing::Timing;
 use redleader_core::{Action, Core, CoreConfig, DeadHolder, LockConfig};
 
+use crate::readers::Readers;
 use test_model::rng::Rng64;
 
 pub struct Replica {
@@ -19,6 +20,7 @@ pub struct Replica {
     pub backend: CasBackend,
     /// The leadership after the last turn.
     pub belief: Option<Belief>,
+    pub readers: Readers,
     round_timeout: Duration,
     /// The owner values of unanswered releases, oldest first.
     releasing: Vec<Owner>,
@@ -49,6 +51,7 @@ impl Replica {
             core,
             backend: CasBackend::new(timing),
             belief: None,
+            readers: Readers::default(),
             round_timeout: timing.round_timeout(),
             releasing: vec![],
         }
@@ -58,11 +61,12 @@ impl Replica {
         self.core.poll_timeout().into_iter().chain(self.backend.poll_timeout()).min()
     }
 
-    /// Handles due timers, then passes actions between core and backend until neither has any left.
+    /// Passes actions between core and backend until neither has any left. As in the driver, the core gets the
+    /// backend's replies before its own timer.
     pub fn turn(&mut self, now: Moment, rng: &mut Rng64) -> Turn {
         let mut turn = Turn::default();
         self.backend.handle_timeout(now);
-        self.core.handle_timeout(now);
+        let mut has_run_timer = false;
         loop {
             if self.core.wants_nonce() {
                 self.core.supply(u128::from(rng.next()).to_be_bytes());
@@ -79,6 +83,10 @@ impl Replica {
                     let owner = (reply.op == Op::Release).then(|| self.releasing.remove(0));
                     turn.released.extend(owner.filter(|_| matches!(reply.outcome, Outcome::Released { .. })));
                     self.core.handle_reply(now, reply);
+                }
+                None if !has_run_timer => {
+                    has_run_timer = true;
+                    self.core.handle_timeout(now);
                 }
                 None => {
                     self.belief = self.core.leadership().belief;

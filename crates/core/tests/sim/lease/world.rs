@@ -357,6 +357,7 @@ impl World {
                     Input::Request(request) => replica.core.handle_request(now, &request),
                 }
                 let turn = replica.turn(now, &mut self.rng);
+                replica.readers.publish(now, replica.belief.as_ref())?;
                 let (belief, when) = (replica.belief.as_ref(), |moment: Moment| slot.clock.when(moment.as_micros()));
                 // An app relies on the last answer of a dead process until the restarted process leads.
                 if was_leading || belief.is_some() {

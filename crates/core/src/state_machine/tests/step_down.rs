@@ -1,0 +1,47 @@
+//! Tests that a step-down is final once a reader can have seen it (rule 12).
+
+use super::*;
+
+/// Returns a leader that was paused during an extend, until its work had to stop.
+fn paused_leader() -> Harness {
+    let mut harness = Harness::new(true).lead();
+    let work_until = harness.core.belief().unwrap().work_until;
+    harness.sleep(work_until.since(harness.now) - ms(1));
+    harness.now = work_until;
+    harness
+}
+
+fn reason(harness: &Harness) -> Option<StepDown> {
+    harness.core.belief().unwrap().over(harness.now)
+}
+
+#[test]
+fn a_reply_that_is_read_after_the_work_had_to_stop_does_not_restore_the_leadership() {
+    for guarded in [false, true] {
+        let mut harness = Harness::new(guarded).lead();
+        let work_until = harness.core.belief().unwrap().work_until;
+        harness.sleep(work_until.since(harness.now) - ms(1));
+        harness.responds(0, Verdict::Extended, |_| {});
+        harness.now = work_until;
+        assert_eq!(reason(&harness), Some(StepDown::RenewTimeout));
+        harness.responds(1, Verdict::Extended, |_| {});
+        assert_eq!(reason(&harness), Some(StepDown::RenewTimeout));
+    }
+}
+
+#[test]
+fn a_request_after_the_work_had_to_stop_does_not_make_the_step_down_voluntary() {
+    for request in [Request::Shutdown, Request::Yield { to: None }] {
+        let mut harness = paused_leader();
+        harness.request(&request);
+        assert_eq!(reason(&harness), Some(StepDown::RenewTimeout), "{request:?}");
+    }
+}
+
+#[test]
+fn a_leader_whose_work_has_stopped_unasked_releases_the_lock() {
+    let mut harness = Harness::new(true).lead();
+    harness.request(&Request::WorkStopped(harness.core.work().unwrap()));
+    assert_eq!(harness.ended(), Some(StepDown::RenewTimeout));
+    assert_eq!(harness.released().len(), 3);
+}
