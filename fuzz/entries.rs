@@ -28,7 +28,7 @@ use redleader::http::{ControlAddress, Endpoints, Reporter, bind_tcp, control, pu
 use redleader::input::{self, Section};
 use redleader::metrics::Metrics;
 use redleader::output::lines::{self, Lines, MAX_BYTES};
-use redleader::proxy::greeting::Greeting;
+use redleader::proxy::greeting::{Answer as PeerAnswer, Greeting};
 use redleader_core::name::{Identity, Owner, Replica};
 use redleader_core::reply::{Claim, Ended, Operation, Outcome, Verdict};
 use redleader_core::timing::{Timing, TimingConfig};
@@ -206,6 +206,16 @@ pub fn greeting(bytes: &[u8]) -> bool {
     assert!(line.len() <= 1024 && line.find('\n') == Some(line.len() - 1), "{line:?}");
     assert_eq!(Greeting::parse(line.as_bytes()), Some(greeting));
     true
+}
+
+/// Parses the peer port's answer to a greeting. A valid answer keeps its meaning when it is formatted again, and a
+/// `yes` has exactly one spelling.
+pub fn peer_answer(bytes: &[u8]) -> Option<PeerAnswer> {
+    let answer = PeerAnswer::parse(bytes)?;
+    let line = answer.to_string();
+    assert!(matches!(answer, PeerAnswer::No(_)) || line.as_bytes() == bytes, "{line:?}");
+    assert_eq!(PeerAnswer::parse(line.as_bytes()).as_ref(), Some(&answer));
+    Some(answer)
 }
 
 /// Parses the first line of an answer to `replicas`. A valid line keeps its meaning when it is formatted again.

@@ -107,7 +107,7 @@ definitions! {
     PROXY_CONNECTIONS "redleader_proxy_connections" ["lock"]
         "Number of open connections on the proxy ports and the peer port."
     PROXY_CUT "redleader_proxy_connections_cut_total" ["lock"]
-        "Connections that the proxy aborted because they outlasted a leadership."
+        "Requests that the proxy cut, because they outlasted a leadership or their client."
     LOOP_LAG "redleader_event_loop_lag_seconds" []
         "Largest event loop lag in the last one to two minutes."
     LOOP_AGE "redleader_loop_tick_age_seconds" []

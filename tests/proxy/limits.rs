@@ -1,6 +1,6 @@
 //! Memory, the connection limit and the open file limit. Load on the proxy must cost no extend and no probe.
 
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
@@ -144,24 +144,62 @@ fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_pr
     assert_eq!(ask(&pod.address(), &request("GET /", "")).status(), 200);
 }
 
+/// Starts a leader that accepts four connections, and a standby.
+fn limited_pair(protocol: &str, app: fn(&'static str) -> App) -> Pair {
+    Pair::with(|identity, nodes| options(identity, nodes).args(["--proxy-max-connections", "4"]), protocol, app)
+}
+
 #[test]
-fn at_the_connection_limit_a_client_waits_until_another_one_leaves() {
-    let nodes = Servers::start(3);
-    let pod = Pod::start(options("a", &nodes).args(["--proxy-max-connections", "4"]), "http", App::http("a"));
-    pod.token();
-    let get = request("GET /", "");
-    let mut accepted: Vec<Connection> = (0..4).map(|_| Connection::open(&pod.address())).collect();
-    accepted.iter_mut().for_each(|connection| assert_eq!(connection.exchange(&get).unwrap().status(), 200));
+fn at_the_connection_limit_a_client_waits_until_a_request_has_ended() {
+    let Pair { a: pod, .. } = &limited_pair("http", App::http);
+    let mut busy: Vec<Connection> = (0..4).map(|_| Connection::open(&pod.address())).collect();
+    for (number, connection) in busy.iter_mut().enumerate() {
+        connection.send(request(&format!("POST /{number}"), "Content-Length: 1\r\n"));
+        pod.app.wait_for(&format!("request POST /{number}"));
+    }
 
     let mut waiting = Connection::open(&pod.address());
     waiting.send(request("GET /waiting", ""));
-    stays_true("the fifth connection is not accepted", Duration::from_millis(500), || {
+    let warning = pod.replica.wait_for_message("connection limit reached", 1, SOON);
+    assert!(warning.text("error").contains("--proxy-max-connections"), "{warning:?}");
+    stays_true("no request is closed for the fifth connection", Duration::from_millis(1500), || {
         let is_served = pod.app.report().iter().any(|line| line.contains("/waiting"));
         !is_served && pod.replica.metric("proxy_connections", &[]) == 4.0
     });
-    assert_eq!(accepted[0].exchange(&get).unwrap().status(), 200);
-    accepted.pop();
+    // Clients that never pause would otherwise keep their slots for ever.
+    let response = busy[0].exchange("x").unwrap();
+    assert_eq!((response.status(), response.header("connection")), (200, Some("close")));
     assert_eq!(waiting.response().unwrap().echo()["target"], "/waiting");
+}
+
+#[test]
+fn idle_connections_make_room_for_new_clients_and_for_standbys() {
+    let pair = limited_pair("http", App::http);
+    let get = request("GET /", "");
+    let mut idle = Vec::new();
+    for _ in 0..6 {
+        let mut connection = Connection::open(&pair.a.address());
+        assert_eq!(connection.exchange(&get).unwrap().status(), 200);
+        idle.push(connection);
+    }
+    assert_eq!(ask(&pair.b.address(), &get).status(), 200);
+    // The oldest connection gets an orderly close, as at a server's keep-alive timeout.
+    assert_eq!(idle[0].0.read(&mut [0]).unwrap(), 0);
+}
+
+#[test]
+fn tcp_clients_whose_app_has_closed_make_room_for_new_ones() {
+    let pair = limited_pair("tcp", |_| {
+        App::scripted(|mut connection| {
+            connection.send("bye\r\n");
+        })
+    });
+    let mut finished = Vec::new();
+    for address in [pair.a.address(), pair.b.address()].iter().cycle().take(8) {
+        let mut connection = Connection::open(address);
+        assert_eq!(connection.rest(), "bye\r\n");
+        finished.push(connection);
+    }
 }
 
 #[test]
@@ -178,7 +216,9 @@ fn an_unfinished_head_or_greeting_times_out_and_an_idle_connection_does_not() {
     // Further bytes must not extend the limit.
     eventually("the unfinished head times out", HEAD_LIMIT + SOON, || slow.socket().write_all(b"x").err());
     assert!(Duration::from_millis(boot_ms() - began) >= HEAD_LIMIT);
-    assert_eq!(silent.rest(), "no\n");
+    assert!(silent.rest().starts_with("no bad-greeting "));
+    let warning = pod.replica.wait_for_message("request failed", 1, SOON);
+    assert!(warning.text("error").contains("not complete within 30s"), "{warning:?}");
     assert_eq!(idle.exchange(&request("GET /", "")).unwrap().status(), 200);
 }
 

@@ -10,6 +10,7 @@
 
 mod apps;
 mod connection;
+mod diagnostics;
 mod limits;
 mod malformed;
 mod peer_port;
@@ -17,5 +18,6 @@ mod pods;
 mod reporting;
 mod requests;
 mod responses;
+mod reuse;
 mod settings;
 mod streams;

@@ -45,10 +45,10 @@ fn bad_heads() -> Vec<(String, u16)> {
     let malformed =
         bad_headers.map(|headers| request("POST /", headers)).into_iter().chain(bad_starts.map(str::to_owned));
     let oversized = [
-        request("GET /", &format!("Cookie: {}\r\n", "x".repeat(33 * 1024))),
+        request("GET /", &format!("Cookie: {}\r\n", "x".repeat(64 * 1024))),
         request("GET /", &format!("Cookie: {}\r\n", "x".repeat(1024 * 1024))),
-        request("GET /", &"X-Many: 1\r\n".repeat(100)),
-        request(&format!("GET /{}", "x".repeat(33 * 1024)), ""),
+        request("GET /", &"X-Many: 1\r\n".repeat(256)),
+        request(&format!("GET /{}", "x".repeat(64 * 1024)), ""),
     ];
     malformed.map(|head| (head, 400)).chain(oversized.map(|head| (head, 431))).collect()
 }

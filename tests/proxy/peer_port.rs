@@ -1,10 +1,13 @@
 //! The peer port reaches only the declared ports of the leader's own app, and only after a matching greeting.
 
-use test_support::Servers;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use test_support::{SOON, Servers, eventually};
 
 use crate::apps::App;
 use crate::connection::{Connection, ask, request};
-use crate::pods::{LOCK, Pair, Pod, short_stop_timeout};
+use crate::pods::{LOCK, Pair, Pod, hold_lock, short_stop_timeout};
 
 fn greeting(identity: &str, protocol: &str, port: u16, ports: usize, lock: &str) -> String {
     format!("redleader-proxy/1 {identity} {protocol} {port} {ports} {lock}\n")
@@ -16,25 +19,26 @@ fn only_the_leader_accepts_a_greeting_and_only_for_a_declared_port() {
     let undeclared = App::recording("undeclared");
     let (port, other) = (pair.a.app.port.number(), undeclared.port.number());
     let get = request("GET /", "");
-    for (pod, line) in [
-        (&pair.a, greeting("a", "http", other, 2, LOCK)),
-        (&pair.a, greeting("a", "tcp", other, 2, LOCK)),
+    for (pod, line, reason) in [
+        (&pair.a, greeting("a", "http", other, 2, LOCK), "unknown-port"),
+        (&pair.a, greeting("a", "tcp", other, 2, LOCK), "unknown-port"),
         // As `tcp`, the port would pass a forged token on.
-        (&pair.a, greeting("a", "tcp", port, 1, LOCK)),
-        (&pair.a, greeting("a", "http", port, 1, "my")),
-        (&pair.a, greeting("a", "http", port, 1, "my orders 2")),
-        (&pair.a, greeting("b", "http", port, 1, LOCK)),
-        (&pair.b, greeting("a", "http", port, 1, LOCK)),
-        (&pair.b, greeting("b", "http", pair.b.app.port.number(), 1, LOCK)),
+        (&pair.a, greeting("a", "tcp", port, 1, LOCK), "unknown-port"),
+        (&pair.a, greeting("a", "http", port, 1, "my"), "wrong-replica"),
+        (&pair.a, greeting("a", "http", port, 1, "my orders 2"), "wrong-replica"),
+        (&pair.a, greeting("b", "http", port, 1, LOCK), "wrong-replica"),
+        (&pair.b, greeting("a", "http", port, 1, LOCK), "wrong-replica"),
+        (&pair.b, greeting("b", "http", pair.b.app.port.number(), 1, LOCK), "not-leading"),
     ] {
         let mut connection = Connection::open(&pod.peer.address());
-        assert_eq!(connection.send(&line).line().unwrap(), "no", "{line:?}");
+        let answer = connection.send(&line).line().unwrap();
+        assert!(answer.starts_with(&format!("no {reason} ")), "{line:?}: {answer}");
         assert_eq!(connection.send(&get).rest(), "", "{line:?}");
     }
     let valid = greeting("a", "http", port, 1, LOCK);
     for start in [String::new(), valid.replace("/1", "/2"), "x".repeat(2000), format!("\n{valid}")] {
         let answer = Connection::open(&pair.a.peer.address()).send(format!("{start}{get}")).rest();
-        assert!(["", "no\n"].contains(&answer.as_str()), "{start:.100?}: {answer:?}");
+        assert!(answer.is_empty() || answer.starts_with("no bad-greeting "), "{start:.100?}: {answer:?}");
     }
     assert_eq!(pair.a.app.received(), "");
 
@@ -71,9 +75,7 @@ fn a_former_leader_neither_serves_nor_forwards_on_its_peer_port() {
 fn another_server_at_the_address_of_the_holder_gets_no_request() {
     let nodes = Servers::start(3);
     let stranger = App::recording("stranger");
-    for node in nodes.iter() {
-        node.cli(&["SET", LOCK, &format!("lost:{}:{}", stranger.address(), "A".repeat(22)), "PX", "600000"]);
-    }
+    hold_lock(&nodes, &stranger.address());
     let pod = Pod::start(short_stop_timeout("a", &nodes), "http", App::recording("a"));
 
     let response = ask(&pod.address(), &(request("POST /", "Content-Length: 6\r\n") + "secret"));
@@ -82,4 +84,25 @@ fn another_server_at_the_address_of_the_holder_gets_no_request() {
     let (received, greeting) = (stranger.received(), greeting("lost", "http", pod.app.port.number(), 1, LOCK));
     assert!(received.starts_with(&greeting) && received.replace(&greeting, "").is_empty(), "{received:?}");
     assert_eq!(pod.app.received(), "");
+}
+
+#[test]
+fn an_admitted_request_gets_a_new_connection_if_the_app_has_closed_the_first() {
+    let closed = Arc::new(AtomicUsize::new(0));
+    let pair = Pair::start("http", |_| {
+        let closed = Arc::clone(&closed);
+        App::scripted(move |mut connection| {
+            if closed.load(Ordering::SeqCst) == 0 {
+                drop(connection);
+                closed.store(1, Ordering::SeqCst);
+            } else if connection.head().is_ok() {
+                connection.send("HTTP/1.1 204 No Content\r\n\r\n");
+            }
+        })
+    });
+    let mut call = Connection::open(&pair.a.peer.address());
+    let answer = call.send(greeting("a", "http", pair.a.app.port.number(), 1, LOCK)).line().unwrap();
+    assert!(answer.starts_with("yes "), "{answer}");
+    eventually("the app closes its connection", SOON, || (closed.load(Ordering::SeqCst) == 1).then_some(()));
+    assert_eq!(call.exchange(&request("POST /", "")).unwrap().status(), 204);
 }

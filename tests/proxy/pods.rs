@@ -57,6 +57,16 @@ pub fn short_stop_timeout(identity: &str, nodes: &Servers) -> ReplicaOptions {
     ReplicaOptions::new(LOCK, identity, &nodes.urls()).args(timers)
 }
 
+/// Writes the lock and the state of a leader named `lost`, whose peer port is at `address`.
+pub fn hold_lock(nodes: &Servers, address: &str) {
+    let owner = format!("lost:{address}:{}", "A".repeat(22));
+    let state = format!("{{{LOCK}}}:redleader");
+    for node in nodes.iter() {
+        node.cli(&["SET", LOCK, &owner, "PX", "600000"]);
+        node.cli(&["HSET", &state, "v", "1", "owner", &owner, "token", "7", "grant", "7"]);
+    }
+}
+
 /// The pods `a`, which leads first, and `b`.
 pub struct Pair {
     pub a: Pod,

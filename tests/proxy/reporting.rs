@@ -60,6 +60,8 @@ fn metrics_count_cut_held_and_abandoned_requests() {
     let mut unfinished = Connection::open(&pod.address());
     unfinished.send(request("POST /unfinished", "Content-Length: 1\r\n"));
     pod.app.wait_for("request POST /unfinished");
+    // The gate opens a moment after `/readyz`, so that request may have been held too.
+    let held_before = pod.replica.metric("proxy_hold_duration_seconds_count", &[]) as u32;
     assert_eq!(pod.replica.command(&["resign", "--for", "10m"]).code, 0);
     assert_eq!(unfinished.response().unwrap().status(), 502);
     let warning = pod.replica.wait_for_message("connections cut", 1, SOON);
@@ -75,7 +77,7 @@ fn metrics_count_cut_held_and_abandoned_requests() {
     assert_eq!((response.status(), response.header("redleader-error")), (503, Some("no-leader")));
     assert_outcomes(&pod, &[("failed", 1), ("unavailable", 1), ("abandoned", 1)]);
     pod.wait_for_metric("proxy_held_requests", &[], 0);
-    pod.wait_for_metric("proxy_hold_duration_seconds_count", &[], 2);
+    pod.wait_for_metric("proxy_hold_duration_seconds_count", &[], held_before + 2);
     assert!(pod.replica.metric("proxy_hold_duration_seconds_sum", &[]) >= 3.2, "the hold limit is TTL + stop timeout");
 }
 

@@ -1,8 +1,9 @@
 //! WebSocket, event streams, gRPC and other TCP protocols, on the leader, through a standby and across a handover.
 
+use std::io::ErrorKind;
 use std::net::{Shutdown, TcpStream};
 
-use test_support::figure;
+use test_support::{SOON, figure};
 use tungstenite::{Message, WebSocket};
 
 use crate::apps::{App, go, lines, wait_for_line};
@@ -144,9 +145,11 @@ fn a_server_that_speaks_first_works_over_tcp() {
     let connections = pair.routes().map(|route| greeted(&route, "a"));
     pair.hand_over();
     for mut connection in connections {
-        // The app spoke last, so it sees a half-close and can end the session itself.
-        assert_eq!(connection.rest(), "221 bye\r\n");
+        // The proxy cannot tell an idle session from a download that pauses.
+        assert_eq!(connection.line().unwrap_err().kind(), ErrorKind::ConnectionReset);
     }
+    assert_eq!(pair.a.replica.wait_for_message("stream closed", 1, SOON).text("level"), "INFO");
+    assert!(pair.a.replica.logged("connections cut").is_empty());
     for route in pair.routes() {
         greeted(&route, "b");
     }

@@ -407,6 +407,16 @@ fn random_greetings_are_parsed_or_rejected() {
 }
 
 #[test]
+fn random_answers_of_the_peer_port_are_parsed_or_rejected() {
+    let yes = any::<u64>().prop_map(|token| format!("yes {token:020}\n"));
+    let no = string_regex("no( (app-unavailable|not-leading|[a-z-]{1,9}) [^\n]{0,40})?\n").unwrap();
+    check_random("answers of the peer port", 2_000, &(prop_oneof![yes, no], edits()), |(line, edit)| {
+        assert!(entries::peer_answer(line.as_bytes()).is_some());
+        entries::peer_answer(&edited(&line, edit));
+    });
+}
+
+#[test]
 fn random_descriptions_of_replicas_are_parsed_or_rejected() {
     let fields = (identities(), any::<u64>(), string_regex("[^\t\n]{1,40}").unwrap(), edits());
     check_random("descriptions of replicas", 2_000, &fields, |(identity, uptime_ms, reason, edit)| {
