@@ -88,8 +88,14 @@ async fn serve(session: Session<'_>, limits: HeadLimits) {
         biased;
         served = &mut connection => served,
         ending = &mut session => match early_ending.insert(ending) {
-            // hyper still has to write the 101.
-            Ending::Upgrade(..) => (&mut connection).await,
+            // hyper still has to write the 101. A client that does not read must not keep the gate from closing.
+            Ending::Upgrade(upstream, _) => tokio::select! {
+                biased;
+                served = &mut connection => served,
+                cut = upstream.cut() => {
+                    return router.log.error(Event::StreamClosed, port.app, &cut, Some(client.socket.address));
+                }
+            },
             Ending::Linger | Ending::Close | Ending::Reset => Ok(()),
         },
     };

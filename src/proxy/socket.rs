@@ -91,6 +91,11 @@ impl Socket {
         self.fault.get().copied()
     }
 
+    /// Returns the fault, unless the peer had closed its side in an orderly way before. Linux then reports EPIPE.
+    pub(super) fn fault_before_fin(&self) -> Option<Fault> {
+        self.fault().filter(|fault| *fault != Fault::Os(Errno::PIPE))
+    }
+
     /// Returns the time at which a byte or FIN was last read.
     pub(super) fn last_received(&self) -> Option<Moment> {
         self.last_received.get()
@@ -157,9 +162,9 @@ impl Socket {
                 Err(err) => return Poll::Ready(Err(self.record_error(&err))),
             }
         };
-        // After a reset has been reported to another call, a read returns 0. EPIPE means that a FIN came first.
+        // After a reset has been reported to another call, a read returns 0.
         if count == 0
-            && let Some(fault) = self.fault().filter(|fault| *fault != Fault::Os(Errno::PIPE))
+            && let Some(fault) = self.fault_before_fin()
         {
             return Poll::Ready(Err(fault));
         }

@@ -94,6 +94,8 @@ impl Exchange<'_> {
             biased;
             upload = uploaded => Ok(upload),
             () = server.closed() => Ok(Upload::GivenUp),
+            // If the app does not read, the body never gets as far as its client's reset.
+            _ = self.client.socket.broken() => Ok(Upload::GivenUp),
             cut = self.server.upstream.cut() => Err(cut),
         }
     }

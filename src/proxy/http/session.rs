@@ -244,6 +244,7 @@ impl Session<'_> {
         self.abort(sent, &interruption, Stage::Head);
         let server = &sent.outgoing.upstream.socket;
         let is_silent = sent.outgoing.wire.message_began().is_none();
+        let like_the_app = if server.fault_before_fin().is_some() { Ending::Reset } else { Ending::Linger };
         match interruption {
             Interruption::ClientGone => {
                 self.count_as_passed_on(sent);
@@ -253,7 +254,7 @@ impl Session<'_> {
             Interruption::Server(err) if is_silent && server.is_half_closed() => {
                 debug!(address = %server.address, error = describe(&err), "request abandoned");
                 self.count_as_passed_on(sent);
-                After::End(if server.fault().is_some() { Ending::Reset } else { Ending::Linger })
+                After::End(like_the_app)
             }
             // The app's keep-alive has ended. After a close without a response, the client retries as it would without
             // the proxy. curl and browsers would retry even a POST, so every other request gets a 502.
@@ -261,7 +262,7 @@ impl Session<'_> {
                 if is_silent && sent.outgoing.history == History::Reused && sent.method.is_idempotent() =>
             {
                 self.router.report(&lost(sent, err), &self.client.socket);
-                After::End(Ending::Linger)
+                After::End(like_the_app)
             }
             Interruption::Server(err) => self.fail(&lost(sent, err), reply),
             Interruption::Cut(cut) => self.fail(&lost(sent, cut), reply),
