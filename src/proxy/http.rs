@@ -38,8 +38,6 @@ use session::{Ending, Origin, Received, Session};
 use source::Source;
 use wire::Wire;
 
-pub(super) use idle::HEAD_LIMIT;
-
 /// A head that hyper has rejected, with a response of its own unless the client speaks HTTP/2.
 #[derive(Debug, thiserror::Error)]
 enum BadHead {

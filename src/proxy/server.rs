@@ -14,7 +14,7 @@ use super::failure::describe;
 use super::gate::GateError;
 use super::greeting::{self, Answer, Greeting, Reason, Rejection};
 use super::group::Phase;
-use super::http::{self, HEAD_LIMIT};
+use super::http;
 use super::log::Event;
 use super::router::Router;
 use super::settings::{Port, Protocol};
@@ -26,6 +26,8 @@ use crate::clock;
 
 /// The pause after a failed `accept`, which usually means that file descriptors or memory have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
+/// The timeout for a greeting on the peer port.
+const GREETING_LIMIT: Duration = Duration::from_secs(30);
 
 /// The connections that a listener accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,7 +123,7 @@ async fn relay(router: &Router, client: &Socket, upstream: Upstream) {
 
 /// Serves a call from another replica. It only ever reaches the local app, so requests cannot loop.
 async fn serve_peer(router: &Router, caller: Rc<Socket>) {
-    let line = match timeout(HEAD_LIMIT, read_line(&caller)).await {
+    let line = match timeout(GREETING_LIMIT, read_line(&caller)).await {
         Ok(Some(line)) => line,
         // A health check or a port scan has closed the connection.
         Ok(None) => return caller.half_close(),

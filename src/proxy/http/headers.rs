@@ -1,5 +1,7 @@
 //! Validates and rewrites the heads of requests and responses. hyper has parsed their framing, and writes it anew.
 
+use std::collections::HashSet;
+
 use hyper::header::{
     CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderMap, HeaderName, HeaderValue, TE, TRAILER, TRANSFER_ENCODING,
     UPGRADE,
@@ -96,15 +98,19 @@ pub(super) fn is_event_stream(headers: &HeaderMap) -> bool {
 fn remove_hop_by_hop(headers: &mut HeaderMap, keeps_upgrade: bool) {
     // `Connection` must not remove a header that frames or routes the message.
     let is_essential = |name: &HeaderName| [HOST, CONTENT_LENGTH, TRANSFER_ENCODING].contains(name);
-    let named: Vec<&str> = items(headers, CONNECTION).collect();
-    let is_hop = |name: &&HeaderName| {
-        let is_listed = HOP_BY_HOP.contains(&name.as_str()) || ALIASES.contains(&name.as_str());
-        is_listed || named.iter().any(|item| item.eq_ignore_ascii_case(name.as_str())) && !is_essential(name)
-    };
-    let removed: Vec<HeaderName> = headers.keys().filter(is_hop).cloned().collect();
-    for name in removed.into_iter().filter(|name| !(keeps_upgrade && *name == UPGRADE)) {
-        headers.remove(name);
+    let is_listed = |name: &HeaderName| HOP_BY_HOP.contains(&name.as_str()) || ALIASES.contains(&name.as_str());
+    // `Connection` is listed itself, so a message without a listed header has nothing to remove.
+    if !headers.keys().any(is_listed) {
+        return;
     }
+    let named: HashSet<HeaderName> = items(headers, CONNECTION).flat_map(HeaderName::try_from).collect();
+    let is_hop = |name: &HeaderName| is_listed(name) || named.contains(name) && !is_essential(name);
+    // `HeaderMap::remove` would move the last header into the gap.
+    let mut kept = HeaderMap::with_capacity(headers.len());
+    for (name, value) in headers.iter().filter(|(name, _)| !is_hop(name) || keeps_upgrade && *name == UPGRADE) {
+        kept.append(name, value.clone());
+    }
+    *headers = kept;
     if keeps_upgrade && headers.contains_key(UPGRADE) {
         headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
     }
@@ -209,6 +215,13 @@ mod tests {
         assert_response_becomes(101, &upgrade, &upgrade);
         assert_response_becomes(426, &["Upgrade: websocket"], &upgrade);
         assert_response_becomes(200, &upgrade, &[]);
+    }
+
+    #[test]
+    fn removing_a_header_keeps_the_order_of_the_others() {
+        let mut response = response(200, &["X-A: 1", "Connection: keep-alive", "X-B: 1", "X-C: 1"]);
+        prepare_response(&mut response);
+        assert_eq!(response.headers().keys().collect::<Vec<_>>(), ["x-a", "x-b", "x-c"]);
     }
 
     #[test]

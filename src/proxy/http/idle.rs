@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::limits::HEAD_LIMIT;
 use super::wire::Wire;
 use crate::backoff::sleep;
 use crate::clock::{self, Moment};
@@ -9,8 +10,6 @@ use crate::proxy::group::Phase;
 use crate::proxy::router::Router;
 use crate::proxy::socket::Socket;
 
-/// The timeout for a request head, from its first byte.
-pub(in crate::proxy) const HEAD_LIMIT: Duration = Duration::from_secs(30);
 /// The timeout of an idle connection. It exceeds those of clients and load balancers, so that they close first.
 const IDLE_LIMIT: Duration = Duration::from_hours(1);
 /// The time that a client gets to send its last request when the proxy stops.

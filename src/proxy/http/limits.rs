@@ -1,5 +1,10 @@
 //! The limits of a message's head.
 
+use std::time::Duration;
+
+/// The timeout for a request head, from its first byte.
+pub(super) const HEAD_LIMIT: Duration = Duration::from_secs(30);
+
 /// The limits for the heads that one connection receives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct HeadLimits {

@@ -4,7 +4,7 @@ use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::idle::HEAD_LIMIT;
+use super::limits::HEAD_LIMIT;
 use super::outgoing::{History, Outgoing};
 use crate::backoff::sleep;
 use crate::clock::{self, Moment};
