@@ -3,7 +3,7 @@
 use std::net::{Shutdown, TcpListener};
 use std::time::Duration;
 
-use test_support::{LogLine, Port, SOON, Servers, boot_ms, eventually, figure};
+use test_support::{LogLine, Port, SOON, Servers, boot_ms, eventually, figure, scale};
 
 use crate::apps::App;
 use crate::connection::{Connection, ask, request};
@@ -152,20 +152,20 @@ fn a_response_that_nobody_reads_is_cut_logged_and_counted() {
 }
 
 #[test]
-fn thousands_of_failures_produce_one_line_in_each_window_and_are_all_counted() {
-    const FAILURES: u64 = 3000;
+fn a_flood_of_failures_produces_one_line_in_each_window_and_is_counted() {
+    let failures: u64 = scale().pick(1000, 30_000);
     let nodes = Servers::start(3);
     let pod = Pod::start(options("a", &nodes), "http", App::http("a"));
     pod.token();
     let began = boot_ms();
-    for _ in 0..FAILURES {
+    for _ in 0..failures {
         assert_eq!(ask(&pod.address(), &request("CONNECT app:80", "")).status(), 400);
     }
     let took_ms = boot_ms() - began;
     let lines = eventually("the log has counted every failure", WINDOW + SOON, || {
         let lines = pod.replica.logged("request failed");
-        (lines.iter().filter_map(|line| line.number("count")).sum::<u64>() == FAILURES).then_some(lines.len() as u64)
+        (lines.iter().filter_map(|line| line.number("count")).sum::<u64>() == failures).then_some(lines.len() as u64)
     });
     assert!(lines <= 2 + took_ms / WINDOW.as_millis() as u64, "{lines} lines for {took_ms} ms");
-    figure("the proxy's log", &format!("{lines} lines for {FAILURES} failures in {took_ms} ms"));
+    figure("the proxy's log", &format!("{lines} lines for {failures} failures in {took_ms} ms"));
 }

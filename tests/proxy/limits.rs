@@ -8,7 +8,8 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use test_support::{
-    Process, Replica, ReplicaOptions, SOON, Servers, TempDir, binary, boot_ms, eventually, figure, run, stays_true,
+    Process, Replica, ReplicaOptions, SOON, Servers, TempDir, binary, boot_ms, eventually, figure, run, scale,
+    stays_true,
 };
 
 use crate::apps::{App, go, wait_for_line};
@@ -38,7 +39,7 @@ fn socket_memory(pod: &Pod) -> u64 {
 }
 
 #[test]
-fn a_gigabyte_passes_a_standby_each_way_in_constant_memory() {
+fn a_large_body_passes_a_standby_each_way_in_constant_memory() {
     let pair = Pair::start("http", App::http);
     let block: Vec<u8> = (0..=250).cycle().take(BLOCK).collect();
     let transfer = |blocks: usize| {
@@ -62,11 +63,13 @@ fn a_gigabyte_passes_a_standby_each_way_in_constant_memory() {
         [&pair.a, &pair.b].map(|pod| memory(&pod.replica, "VmHWM"))
     };
     let before = transfer(16);
-    let after = transfer((1_usize << 30).div_ceil(BLOCK));
+    // Even the smaller body is eight times the bound below.
+    let mebibytes: usize = scale().pick(64, 1024);
+    let after = transfer((mebibytes << 20).div_ceil(BLOCK));
     let [leader, standby] = [0, 1].map(|at| after[at].saturating_sub(before[at]));
     let text =
         format!("peak RSS exceeds that for 1 MiB by {leader} KiB on the leader and {standby} KiB on the standby");
-    figure("1 GiB each way through the proxy", &text);
+    figure(&format!("{mebibytes} MiB each way through the proxy"), &text);
     assert!(leader.max(standby) < 8 * 1024, "{text}");
 }
 
