@@ -75,6 +75,7 @@ bugs! {
     RecordWaitsTwice
     RecordQuarantineTwice
     RecordReleasesBackup
+    RecordTrustsBackup
     RecordAlteredCounts
     RecordIgnoresObject
     RecordCountsFromLastCall

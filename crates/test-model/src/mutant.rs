@@ -117,6 +117,7 @@ mutants! {
         RecordWaitsTwice: "a standby waits twice the Lease's duration",
         RecordQuarantineTwice: "the quarantine of a new Lease lasts twice as long",
         RecordReleasesBackup: "a former holder releases a Lease that was restored from a backup",
+        RecordTrustsBackup: "a restored Lease is free after the backup's duration, which is shorter than the TTL",
         RecordAlteredCounts: "a write counts although a webhook has changed its duration or its time",
         RecordIgnoresObject: "a restored Lease counts as unchanged since before its deletion",
         RecordCountsFromLastCall: "the validity of a slow write is counted from a later call",

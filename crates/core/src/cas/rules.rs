@@ -41,9 +41,6 @@ impl Entry {
     /// Returns the time for which the record must stay unchanged before it is free. Another program gets 50 % extra,
     /// because it measures its duration from a response, which may arrive late.
     fn expires_after(&self) -> Duration {
-        if has(Bug::RecordWithoutQuarantine) && self.is_marker() {
-            return Duration::ZERO;
-        }
         if has(Bug::RecordWithoutSlack) && self.holder.is_some() {
             return self.duration;
         }
@@ -70,9 +67,9 @@ impl CasBackend {
             }
             Seen::Found { stored, since, has_changed } => (stored.clone(), *since, *has_changed),
         };
-        let mut left = (since + stored.entry.expires_after()).since(now);
+        let mut left = (since + self.expiry_of(&stored)).since(now);
         if has(if stored.entry.is_marker() { Bug::RecordQuarantineTwice } else { Bug::RecordWaitsTwice }) {
-            left = (since + stored.entry.expires_after() * 2).since(now);
+            left = (since + self.expiry_of(&stored) * 2).since(now);
         }
         match what {
             Operation::Acquire(claim) => self.acquire(now, stored, left, claim),
@@ -107,6 +104,22 @@ impl CasBackend {
             Operation::Release { .. } => Step::Done(Outcome::Released { deleted: false, time_us: self.time_us(now) }),
             Operation::Survey | Operation::Plain(_) => Step::Done(Outcome::Failed(Kind::Unsupported)),
         }
+    }
+
+    /// Returns the time for which a version must stay unchanged before it is free. A backup's duration says nothing
+    /// about a leader that was elected after the backup, so a restored holder lasts at least one quarantine.
+    fn expiry_of(&self, stored: &Stored) -> Duration {
+        let duration = stored.entry.expires_after();
+        if has(Bug::RecordTrustsBackup) {
+            return duration;
+        }
+        if has(Bug::RecordWithoutQuarantine) && stored.entry.is_marker() {
+            return Duration::ZERO;
+        }
+        if stored.is_restored && stored.entry.holder.is_some() {
+            return duration.max(self.timing.quarantine());
+        }
+        duration
     }
 
     /// Starts the quarantine of a missing or blank record. Only a marker is ever created: a create has no version

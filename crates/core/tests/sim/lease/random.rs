@@ -7,6 +7,7 @@ use redleader_core::cas::Entry;
 use redleader_core::event::StepDown;
 use redleader_core::moment::micros;
 use redleader_core::request::Request;
+use redleader_core::timing::Timing;
 use test_model::api_server::{Faults, Outage, Watch, Webhook};
 use test_model::rng::Rng64;
 
@@ -27,21 +28,31 @@ const NOTICED_WITHIN: u64 = SECOND / 4;
 pub enum Kind {
     /// Only redleader contends, and the Lease is occasionally deleted or restored.
     Alone,
+    /// Like `Alone`, but each process starts with one of several TTLs. Its quarantine covers the longest (rule 22).
+    SeveralTtls,
     /// Client-go contends too.
     Mixed,
     /// The only fault is a cleared holder, as caused by the late release of client-go v0.34 to v0.37.
     Cleared,
 }
 
+impl Kind {
+    /// Returns true if only redleader contends.
+    fn is_alone(self) -> bool {
+        matches!(self, Self::Alone | Self::SeveralTtls)
+    }
+}
+
 pub fn new_world(seed: u64) -> (World, Kind) {
     let mut rng = Rng64::new(seed);
-    let kind = rng.pick(&[Kind::Alone, Kind::Alone, Kind::Alone, Kind::Mixed, Kind::Mixed, Kind::Cleared]);
-    let timers = Timers { ttl: rng.pick(&[5, 15, 15]) * SECOND, round_trip: 40 * MILLISECOND };
-    let (ours, theirs) = (2 + rng.index(3), if kind == Kind::Alone { 0 } else { 1 + rng.index(2) });
+    let kind = rng.pick(&[Kind::Alone, Kind::Alone, Kind::SeveralTtls, Kind::Mixed, Kind::Mixed, Kind::Cleared]);
+    let ttl = if kind == Kind::SeveralTtls { 20 } else { rng.pick(&[5, 15, 15]) };
+    let timers = Timers { ttl: ttl * SECOND, round_trip: 40 * MILLISECOND };
+    let (ours, theirs) = (2 + rng.index(3), if kind.is_alone() { 0 } else { 1 + rng.index(2) });
     let mut world = World::new(rng, timers, ours, theirs);
     for slot in 0..ours + theirs {
         world.slots[slot].clock.set_rate(0, world.rng.pick(&[-DRIFT, 0, DRIFT]));
-        restart(&mut world, slot);
+        restart(&mut world, kind, slot);
     }
     (world, kind)
 }
@@ -75,7 +86,7 @@ fn check_recovery(world: &mut World, kind: Kind) -> Verdict {
     while world.now < world.disturbed_until {
         world.run_for(world.disturbed_until - world.now)?;
     }
-    let foreign = if kind == Kind::Alone { 0 } else { micros(client_go::DURATION) * 3 / 2 };
+    let foreign = if kind.is_alone() { 0 } else { micros(client_go::DURATION) * 3 / 2 };
     let by_slow_clock = |time: u64| time * SECOND / (SECOND - DRIFT.unsigned_abs());
     let bound = by_slow_clock(timers.check_interval() + timers.quarantine().max(foreign)) + timers.acquisition();
     world.run_for(bound)?;
@@ -94,19 +105,19 @@ fn inject(world: &mut World, kind: Kind, backup: &mut Option<Entry>) {
         0 | 1 => world.partition(slot, time),
         // Only our replicas are paused: client-go still considers itself the leader after a pause of any length.
         2 if slot < world.ours => world.pause(slot, time),
-        3 if world.is_running(slot) => restart(world, slot),
+        3 if world.is_running(slot) => restart(world, kind, slot),
         4 => world.request(slot, Request::Resign { reason: StepDown::Resign, cooldown }),
         5 => world.request(slot, Request::HandOver { to: identity(anyone), cooldown }),
         6 => (0..world.ours).for_each(|slot| world.request(slot, Request::Check)),
         7 => world.annotate(),
-        8 if kind == Kind::Alone => {
+        8 if kind.is_alone() => {
             // A GitOps tool sometimes follows a deletion with an empty Lease.
             let blank = Entry { holder: None, duration: Duration::from_secs(15), token: 0, renewed_us: 0 };
             let blank = world.rng.permille(300).then_some(blank);
             world.recreate(blank);
         }
         // A restore is recognised by `creationTimestamp`, which has whole seconds.
-        9 if kind == Kind::Alone => match backup.take_if(|backup| backup.renewed_us + SECOND < world.wall()) {
+        9 if kind.is_alone() => match backup.take_if(|backup| backup.renewed_us + SECOND < world.wall()) {
             Some(backup) => world.recreate(Some(backup)),
             None => *backup = world.content(),
         },
@@ -133,7 +144,7 @@ fn api_faults(world: &mut World, kind: Kind) -> Faults {
         6 => faults.watch = Watch::Lags(rng.between(1, 2 * timers.ttl)),
         7 => faults.watch = Watch::Silent,
         // Client-go does not notice that its renewals have no effect.
-        8 if kind == Kind::Alone => faults.webhook = Some(Webhook::KeepsRenewTime),
+        8 if kind.is_alone() => faults.webhook = Some(Webhook::KeepsRenewTime),
         _ => faults.webhook = Some(Webhook::ReplacesAnnotations),
     }
     faults
@@ -148,7 +159,13 @@ fn set_faults(world: &mut World, faults: Faults) {
     world.set_faults(faults);
 }
 
-fn restart(world: &mut World, slot: usize) {
+fn restart(world: &mut World, kind: Kind, slot: usize) {
+    if kind == Kind::SeveralTtls {
+        let longest = world.timers;
+        let mut config = Timers { ttl: longest.ttl / world.rng.pick(&[1, 1, 2, 4]), ..longest }.config();
+        config.quarantine = Some(Duration::from_micros(longest.quarantine()));
+        world.slots[slot].timing = Timing::new(&config).unwrap();
+    }
     let delay = world.rng.between(1, 3) * world.rng.pick(&[SECOND / 10, SECOND, 10 * SECOND]);
     world.kill(slot);
     world.start_after(slot, delay);

@@ -3,8 +3,10 @@
 
 use std::time::Duration;
 
+use redleader_core::cas::Entry;
 use redleader_core::event::StepDown;
 use redleader_core::moment::micros;
+use redleader_core::name::Owner;
 use redleader_core::request::Request;
 use redleader_core::timing::Timing;
 use test_model::api_server::{Faults, Outage, Watch, Webhook};
@@ -363,8 +365,19 @@ fn restore_former_holder(world: &mut World, t: Timers) -> Verdict<u64> {
             world.start_after(former, 0);
         }
     }
+    let backup = backup.map(|backup| age_backup(world, backup));
     world.recreate(backup);
     Ok(t.check_interval() + t.quarantine() + t.acquisition())
+}
+
+/// Returns the backup as it is, or as if it were from a time with a shorter TTL or with another elector.
+fn age_backup(world: &mut World, backup: Entry) -> Entry {
+    let duration = Duration::from_secs(world.timers.ttl / 4 / SECOND);
+    match world.rng.between(0, 3) {
+        0 => Entry { duration, ..backup },
+        1 => Entry { holder: Some(Owner::found("client-go")), duration, token: 0, ..backup },
+        _ => backup,
+    }
 }
 
 /// Runs the world of a row, and returns its gap and its bound.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use redleader_core::DeadHolder;
 use redleader_core::cas::{Call, Entry, Response, Stored};
-use redleader_core::moment::Moment;
+use redleader_core::moment::{Moment, micros};
 use redleader_core::name::Owner;
 use redleader_core::reply::{Kind, Token};
 use redleader_core::request::Request;
@@ -387,7 +387,8 @@ impl World {
             self.write_sent_at = self.now;
         }
         if slot < self.ours {
-            self.input(self.now + self.timers.node_timeout() * 18 / 10, slot, Input::Timeout(id));
+            let timeout = micros(self.slots[slot].timing.node_timeout()) * 18 / 10;
+            self.input(self.now + timeout, slot, Input::Timeout(id));
         }
         if let Some(at) = self.arrival(slot, 0) {
             self.schedule(at, Event::Arrive(Message { slot, generation: self.slots[slot].generation, id, call }));
