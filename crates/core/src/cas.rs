@@ -29,7 +29,8 @@ use seen::{Seen, Step};
 const MAX_RESPONSES: u8 = 8;
 /// The shortest pause before a call is repeated.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
-/// The time after a release for which lock checks use the watch, which spares the store a read from every standby.
+/// The time after a release or an election for which lock checks use the watch, which spares the store a read from every
+/// standby.
 const WATCH_IS_FRESH_FOR: Duration = Duration::from_millis(100);
 
 /// The ID that matches a response to its call.
@@ -199,6 +200,10 @@ impl CasBackend {
     /// Handles a watch event; `None` means that the record was deleted. A stale event is safe, because it only makes a
     /// write fail. It is dropped if a response has shown a later renewal, because a failed write can be slow.
     pub fn handle_change(&mut self, now: Moment, stored: Option<Stored>) {
+        let has_new_leader = stored.as_ref().is_some_and(|stored| self.shows_new_leader(stored));
+        if has_new_leader && self.can_skip_read() {
+            return self.follow_new_leader(now, stored);
+        }
         if !self.tasks.is_empty() {
             self.deferred = Some(stored);
             return;
@@ -223,6 +228,38 @@ impl CasBackend {
             Some(_) | None => {}
         }
         self.note(now, stored);
+    }
+
+    /// Returns true if a watch event shows the election of another replica. Tokens only grow within one object, so such
+    /// an event is newer than everything seen before.
+    fn shows_new_leader(&self, stored: &Stored) -> bool {
+        let Some(holder) = stored.entry.holder.as_ref().filter(|holder| !holder.is_reservation()) else { return false };
+        let is_own = |task: &Task| matches!(&task.request.what, Operation::Acquire(claim) if claim.owner == *holder);
+        matches!(&self.seen, Seen::Found { stored: seen, .. } if seen.object == stored.object)
+            && stored.entry.token > self.token
+            && self.last_grant.is_none()
+            && !self.tasks.iter().any(is_own)
+    }
+
+    /// Returns true if there is no request, or only one of a standby that waits for nothing but a read.
+    fn can_skip_read(&self) -> bool {
+        let is_of_standby = |task: &Task| matches!(task.request.what, Operation::Check { .. } | Operation::Acquire(_));
+        self.tasks.iter().all(is_of_standby) && self.in_flight.iter().all(|sent| sent.call == Call::Read)
+    }
+
+    /// Lets the election learn of a new leader without a read: the event answers the current request, or a new lock
+    /// check. A proxy holds its requests until then.
+    fn follow_new_leader(&mut self, now: Moment, stored: Option<Stored>) {
+        self.note(now, stored);
+        self.must_read = false;
+        self.fresh_until = now + WATCH_IS_FRESH_FOR;
+        self.deferred = None;
+        self.in_flight.clear();
+        match self.tasks.front_mut() {
+            Some(task) => task.step_at = now,
+            None => self.actions.push_back(Action::Report(NodeEvent::Changed { node: 0 })),
+        }
+        self.handle_timeout(now);
     }
 
     /// Fails the requests that have timed out, and starts the next step of the first remaining request if it is due.

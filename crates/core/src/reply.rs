@@ -335,7 +335,7 @@ pub enum NodeEvent {
         /// True if the server has a memory limit and an eviction policy that can delete the lock's keys.
         evicts: bool,
     },
-    /// A watch shows that the node no longer has this leader's lock.
+    /// A watch shows that the node no longer has this leader's lock, or shows a standby a new leader.
     Changed {
         /// The node.
         node: NodeIndex,

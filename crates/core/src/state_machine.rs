@@ -201,11 +201,12 @@ impl Core {
                     self.phase = Phase::Waiting { check_at: check_at.min(soon) };
                 }
             }
-            NodeEvent::Changed { .. } => {
-                if let Phase::Leading(leading) = &mut self.phase {
-                    leading.next_extend = now;
-                }
-            }
+            NodeEvent::Changed { .. } => match &mut self.phase {
+                Phase::Leading(leading) => leading.next_extend = now,
+                // The watch answers this lock check, so it needs neither jitter nor a back-off.
+                Phase::Waiting { check_at } => *check_at = now,
+                Phase::Checking(_) | Phase::Acquiring(_) | Phase::Stopping => {}
+            },
             NodeEvent::Down { node, kind } => self.set_silent(node, kind),
         }
         self.advance(now);

@@ -500,6 +500,36 @@ fn a_handover_on_a_lease_needs_no_read() {
     }
 }
 
+/// The proxy of every other replica holds its requests until it knows the successor, and asks for lock checks meanwhile.
+#[test]
+fn every_replica_learns_of_a_successor_from_the_watch() {
+    const ONE_WAY: u64 = 150 * MILLISECOND;
+    for (seed, has_proxy) in (1..=50).flat_map(|seed| [(seed, false), (seed, true)]) {
+        let timers = Timers { ttl: TTLS[0], round_trip: ROUND_TRIP };
+        let mut world = World::new(Rng64::new(seed), timers, REPLICAS, 0);
+        world.extra_latency = ONE_WAY;
+        let former = elect_at(&mut world, 3 * ONE_WAY).unwrap();
+        let leaderships = world.leaderships;
+        world.request(former, Request::Yield { to: None });
+        while world.leaderships == leaderships {
+            if has_proxy {
+                world.request(former, Request::Check);
+            }
+            world.run_until(50 * MILLISECOND, |world| world.leaderships > leaderships).unwrap();
+        }
+        let successor = world.leader().unwrap();
+        let token = world.content().unwrap().token;
+        // The watch event travels alongside the successor's response.
+        world.run_for(ROUND_TRIP).unwrap();
+        assert_eq!(world.token_seen_by(former), Some(token), "seed {seed}, proxy: {has_proxy}");
+        // A rival first waits for the conflict of its own write, which it sent at about the same time.
+        world.run_for(ONE_WAY).unwrap();
+        for standby in (0..REPLICAS).filter(|slot| *slot != successor) {
+            assert_eq!(world.token_seen_by(standby), Some(token), "seed {seed}, standby {standby}");
+        }
+    }
+}
+
 /// Returns the page's section on the faults of a Lease.
 pub fn documented_section() -> &'static str {
     PAGE.split("\n## ").find(|section| section.starts_with("Lease faults\n")).unwrap()

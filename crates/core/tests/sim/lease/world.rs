@@ -210,6 +210,12 @@ impl World {
         self.slots.iter().position(|slot| self.now < slot.ready_until)
     }
 
+    /// Returns the token of the other leader that a replica knows.
+    pub fn token_seen_by(&self, slot: usize) -> Option<Token> {
+        let Process::Redleader(replica) = &self.slots[slot].process else { return None };
+        replica.core.leadership().holder?.token
+    }
+
     /// Restarts the measurement of gaps.
     pub fn measure_from_now(&mut self) {
         (self.measured_from, self.longest_gap) = (self.now, 0);
