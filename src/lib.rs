@@ -101,7 +101,6 @@ pub mod proxy;
 #[cfg(feature = "program")]
 #[doc(hidden)]
 pub mod supervisor;
-#[cfg(feature = "lease")]
 #[doc(hidden)]
 pub mod backoff;
 mod random;

@@ -89,8 +89,10 @@ impl Client {
             self.subscriptions.spawn(watch);
         } else if let Some(name) = name {
             self.wakes.add(&name, id, replica);
-            for Node { settings, reached, .. } in &self.nodes[self.subscriptions.len()..] {
-                self.subscriptions.spawn(subscription::run(settings.clone(), self.wakes.clone(), reached.subscribe()));
+            for Node { settings, reached, publisher, .. } in &self.nodes[self.subscriptions.len()..] {
+                let wakes = Arc::clone(&self.wakes);
+                let subscription = subscription::run(settings.clone(), wakes, reached.subscribe(), publisher.clone());
+                self.subscriptions.spawn(subscription);
             }
         }
         id

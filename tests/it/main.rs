@@ -102,6 +102,7 @@ mod tools {
     mod no_leader_reasons;
     mod offline;
     mod replicas;
+    mod replicas_load;
     mod status;
 }
 

@@ -10,6 +10,7 @@ mod erase;
 mod handshake;
 mod opening;
 pub mod probe;
+mod publish;
 pub(crate) mod request;
 mod resolver;
 mod settings;
@@ -22,7 +23,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tracing::debug;
 
 use crate::backend::lock::{LockId, Locks};
@@ -36,6 +37,7 @@ use connection::{Connection, Incoming};
 pub(crate) use dial::Reached;
 pub use erase::erase;
 use opening::{Opened, Opening};
+use publish::{Publication, Publisher};
 pub use request::ClientEvent;
 use request::{ErrorDetail, PlainReply, Requester, Tag};
 pub use settings::{NodeSettings, Password, TlsFiles};
@@ -55,6 +57,9 @@ pub(crate) struct Node {
     pub(crate) settings: NodeSettings,
     /// The address of the last successful connect.
     pub(crate) reached: watch::Sender<Option<Reached>>,
+    /// The handle with which the subscription publishes its answers.
+    pub(crate) publisher: Publisher,
+    publications: mpsc::Receiver<Publication>,
     index: NodeIndex,
     name: String,
     opening: Opening,
@@ -65,11 +70,14 @@ pub(crate) struct Node {
 impl Node {
     /// Creates a disconnected node.
     pub(crate) fn new(index: NodeIndex, settings: NodeSettings) -> Self {
+        let (publisher, publications) = Publisher::channel();
         Self {
             link: Link::new(index, settings.node_timeout),
             wants_dial: false,
             serves_plain: false,
             reached: watch::Sender::new(None),
+            publisher,
+            publications,
             index,
             name: settings.url.name(),
             settings,
@@ -131,6 +139,12 @@ impl Node {
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>, locks: &Locks, events: &mut VecDeque<ClientEvent>) {
         while (events.len() < MAX_UNHANDLED && self.read(cx)) || self.dial(cx, locks, events) {
             self.perform_actions(events);
+        }
+        while let Poll::Ready(Some(publication)) = self.publications.poll_recv(cx) {
+            // Without a connection, the dropped receipt reports the failure.
+            if let Some(current) = self.link.current().and(self.connections.last_mut()) {
+                current.publish(publication);
+            }
         }
         self.flush(cx);
     }

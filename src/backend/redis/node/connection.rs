@@ -15,6 +15,7 @@ use redis::Value;
 use tokio::io::AsyncWrite;
 
 use super::handshake::{Info, RunSource, Server, ServerIdentity, command, info_text};
+use super::publish::{self, Publication, Receipt};
 use super::request::{ErrorDetail, Requester, Tag};
 use super::wire::Wire;
 use crate::backend::redis::error::{self, Failure};
@@ -38,6 +39,8 @@ pub(super) struct Connection {
     written: usize,
     /// The outstanding replies, oldest first.
     expected: VecDeque<ReplyLayout>,
+    /// The receipts of the outstanding PUBLISH commands, oldest first.
+    receipts: VecDeque<Receipt>,
     /// The values received so far for the oldest outstanding reply.
     values: Vec<Value>,
     /// Number of completed replies.
@@ -98,6 +101,8 @@ enum ReplyLayout {
     Check,
     /// The `memory` section of INFO.
     Policy,
+    /// The number of subscribers that a message reached.
+    Published,
 }
 
 /// Number of values in an identity check.
@@ -112,6 +117,7 @@ impl Connection {
             buffer: Vec::new(),
             written: 0,
             expected: VecDeque::new(),
+            receipts: VecDeque::new(),
             values: Vec::new(),
             answered: 0,
             may_count_subscribers: true,
@@ -179,6 +185,13 @@ impl Connection {
         ReplyLayout::Bracketed { with_source }
     }
 
+    /// Buffers a PUBLISH. Its reply goes to its receipt, and is no concern of the link.
+    pub(super) fn publish(&mut self, publication: Publication) {
+        publication.command.write_packed_command(&mut self.buffer);
+        self.expected.push_back(ReplyLayout::Published);
+        self.receipts.push_back(publication.receipt);
+    }
+
     fn write_info(&mut self, sections: &[&str]) {
         for section in sections {
             command("INFO", &[section]).write_packed_command(&mut self.buffer);
@@ -236,7 +249,7 @@ impl Connection {
     fn handle_value(&mut self, layout: ReplyLayout, value: Value, link: &Link<Tag>) -> Option<Incoming> {
         self.values.push(value);
         let complete = match layout {
-            ReplyLayout::Command { .. } | ReplyLayout::Policy => 1,
+            ReplyLayout::Command { .. } | ReplyLayout::Policy | ReplyLayout::Published => 1,
             ReplyLayout::Bracketed { .. } => IDENTITY_VALUES + 1 + IDENTITY_VALUES,
             ReplyLayout::Survey { values } => values.into(),
             ReplyLayout::Check => IDENTITY_VALUES,
@@ -251,6 +264,11 @@ impl Connection {
             ReplyLayout::Survey { .. } => (Value::Array(std::mem::take(&mut self.values)), true, true),
             ReplyLayout::Check => return (!self.confirm_server()).then_some(Incoming::OtherServer(None)),
             ReplyLayout::Policy => return Some(Incoming::Evicts(Info(info_text(&self.values.pop()?).ok()?).evicts())),
+            ReplyLayout::Published => {
+                // An error means that the publisher has stopped waiting, and has logged its timeout.
+                let _ = self.receipts.pop_front()?.send(publish::subscribers(self.values.pop()?));
+                return None;
+            }
         };
         let (what, tag) = link.oldest(self.id)?;
         let (response, detail) = match self.retry_tag(what, tag, with_source, &answer) {

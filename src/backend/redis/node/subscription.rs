@@ -4,12 +4,15 @@
 //! not count as a node failure, and a message only triggers a lock check or an attempt.
 //!
 //! The channel also carries roll calls: each process answers `call NUMBER` with `here NUMBER` and its identities,
-//! and [`LIST`] with [`LISTED`] and a line for each of its replicas.
+//! and [`LIST`] with [`responder::LISTED`] and a line for each of its replicas.
 
 #[cfg(feature = "program")]
 pub(crate) mod listing;
 #[cfg(feature = "program")]
 pub(crate) mod roll_call;
+#[cfg(feature = "program")]
+mod caller;
+mod responder;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,12 +24,14 @@ use tracing::{debug, warn};
 use crate::backend::redis::error::Failure;
 use crate::backend::redis::node::dial::{Budget, Reached, dial_again};
 use crate::backend::redis::node::handshake::log_in;
+use crate::backend::redis::node::publish::Publisher;
 use crate::backend::redis::node::settings::NodeSettings;
-use crate::backend::redis::node::wire::{MAX_VALUE, Wire};
+use crate::backend::redis::node::wire::Wire;
 use crate::backend::redis::wakes::{Listener, Wakes};
 use crate::clock::{self, Moment};
 use redleader_core::name::LockName;
 use redleader_core::reply::Kind;
+use responder::{LIST, Queue, Responder, Topic};
 
 /// Idle time after which the connection is probed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
@@ -37,16 +42,33 @@ const MAX_CHANNELS: usize = 100;
 /// Maximum number of unused subscriptions if the server rejects UNSUBSCRIBE. Beyond it, the connection is reopened.
 const MAX_STALE: usize = 1000;
 
-/// The prefixes of a request for the list of replicas, and of its answer. Both start with `here `, because older versions
-/// ignore such a message and take any other for a release.
-const LIST: &str = "here list ";
-const LISTED: &str = "here replicas ";
+/// The requests that wait for this process's answer.
+struct Queues {
+    roll_calls: Queue,
+    lists: Queue,
+}
 
-/// The number of concurrent requests for the list that a process tells apart.
-const MAX_ANSWERED: usize = 64;
+/// Listens and answers on the node at the address in `reached`, until its sender is dropped.
+pub(crate) async fn run(
+    settings: NodeSettings,
+    wakes: Arc<Wakes>,
+    reached: watch::Receiver<Option<Reached>>,
+    publisher: Publisher,
+) {
+    let responder = Responder { settings: &settings, wakes: &wakes, publisher: &publisher };
+    let (roll_calls, answer_roll_calls) = responder.serve(Topic::RollCall);
+    let (lists, answer_lists) = responder.serve(Topic::List);
+    let subscription = keep_subscribed(&settings, &wakes, reached, Queues { roll_calls, lists });
+    tokio::join!(subscription, answer_roll_calls, answer_lists);
+}
 
 /// Keeps a subscription open to the address in `reached`, until its sender is dropped.
-pub(crate) async fn run(settings: NodeSettings, wakes: Arc<Wakes>, mut reached: watch::Receiver<Option<Reached>>) {
+async fn keep_subscribed(
+    settings: &NodeSettings,
+    wakes: &Wakes,
+    mut reached: watch::Receiver<Option<Reached>>,
+    queues: Queues,
+) {
     let listener = wakes.listener();
     loop {
         let Some(endpoint) = reached.borrow_and_update().clone() else {
@@ -63,7 +85,7 @@ pub(crate) async fn run(settings: NodeSettings, wakes: Arc<Wakes>, mut reached: 
                 }
                 continue;
             }
-            Err(failure) = listen(&settings, &wakes, &listener, &endpoint) => failure,
+            Err(failure) = listen(settings, wakes, &listener, &endpoint, &queues) => failure,
         };
         listener.end();
         debug!(node = settings.url.name(), kind = failure.kind.as_str(), text = failure.text, "no wake-ups");
@@ -87,6 +109,7 @@ async fn listen(
     wakes: &Wakes,
     listener: &Listener,
     endpoint: &Reached,
+    queues: &Queues,
 ) -> Result<std::convert::Infallible, Failure> {
     let mut channels = Channels::open(settings, endpoint).await?;
     let all = wakes.begin(listener);
@@ -99,13 +122,9 @@ async fn listen(
                     if let Some(databases) = databases(&message) {
                         warn_of_databases(settings, &channel, databases);
                     } else if let Some(Ok(call)) = message.strip_prefix("call ").map(str::parse::<u64>) {
-                        let identities: Vec<_> = wakes.replicas(&channel).into_iter().map(|it| it.identity).collect();
-                        let answer = format!("here {call} {}", identities.join(" "));
-                        // A failure is harmless: the caller counts the responses, and draws no conclusion if one is
-                        // missing.
-                        let _ = Box::pin(publish(settings, endpoint, &channel, &answer)).await;
+                        queues.roll_calls.push(channel, call);
                     } else if let Some(Ok(number)) = message.strip_prefix(LIST).map(str::parse::<u64>) {
-                        Box::pin(answer_list(settings, wakes, endpoint, &channel, number)).await;
+                        queues.lists.push(channel, number);
                     } else if !message.starts_with("here ") {
                         wakes.wake(&channel);
                     }
@@ -127,40 +146,6 @@ async fn listen(
             }
         }
     }
-}
-
-/// Answers a request for the list of replicas, unless another node has delivered the answer already.
-async fn answer_list(settings: &NodeSettings, wakes: &Wakes, endpoint: &Reached, channel: &str, number: u64) {
-    let mut answered = wakes.answered.lock().await;
-    if answered.contains(&number) {
-        return;
-    }
-    let mut answer = format!("{LISTED}{number}\n");
-    for replica in wakes.replicas(channel) {
-        // Subscribers drop their connection after a message that exceeds their limit.
-        if answer.len() < MAX_VALUE / 2 {
-            answer += &format!("{replica}\n");
-        }
-    }
-    if publish(settings, endpoint, channel, &answer).await.is_ok() {
-        answered.push_front(number);
-        answered.truncate(MAX_ANSWERED);
-    }
-}
-
-/// Publishes on a new connection, because a subscribed one cannot publish. Returns the number of receivers.
-async fn publish(settings: &NodeSettings, endpoint: &Reached, channel: &str, message: &str) -> Result<usize, Failure> {
-    let Channels { mut wire, reply_timeout, .. } = Channels::open(settings, endpoint).await?;
-    let bytes = redis::cmd("PUBLISH").arg(channel).arg(message).get_packed_command();
-    let exchange = async {
-        wire.send(&bytes).await.map_err(|error| Failure::from_io(&error))?;
-        let reply = wire.value().await.map_err(|error| Failure::from_client(&error))?;
-        if let Value::ServerError(error) = &reply {
-            return Err(Failure::from_server(error));
-        }
-        redis::from_redis_value(reply).map_err(|_| Failure::new(Kind::Protocol, "the reply to PUBLISH is no count"))
-    };
-    Budget::new(reply_timeout).wait(Kind::Timeout, "PUBLISH", exchange).await
 }
 
 /// Parses the two database numbers in a message from `script/databases.lua`.
@@ -197,15 +182,6 @@ impl Channels {
         let mut wire = dial_again(&settings.url, &settings.tls, endpoint, budget).await?;
         budget.wait(Kind::Timeout, "the subscription", log_in(&mut wire, settings)).await?;
         Ok(Self { wire, reply_timeout, unconfirmed: 0, silent_until: clock::now() + IDLE_TIMEOUT, stale: None })
-    }
-
-    /// Opens a connection, and waits until the server has confirmed its subscription to one lock.
-    #[cfg(feature = "program")]
-    async fn subscribed(settings: &NodeSettings, endpoint: &Reached, lock: &LockName) -> Result<Self, Failure> {
-        let mut channels = Self::open(settings, endpoint).await?;
-        channels.send("SUBSCRIBE", std::slice::from_ref(lock)).await?;
-        Budget::new(channels.reply_timeout).wait(Kind::Timeout, "the subscription", channels.next()).await?;
-        Ok(channels)
     }
 
     /// Sends SUBSCRIBE or UNSUBSCRIBE for the channels of `locks`.

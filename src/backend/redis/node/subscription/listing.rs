@@ -1,27 +1,31 @@
 //! Asks all replicas of a lock to describe themselves. It stores nothing.
 
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use futures_util::stream::{self, StreamExt as _};
+use futures_util::stream::{self, Stream, StreamExt as _};
 use tokio::time::timeout;
 
-use super::{Channels, LIST, LISTED, publish};
+use super::Channels;
+use super::caller::Caller;
+use super::responder::{LIST, LISTED, Topic, pause_after_answer};
 use crate::backend::redis::error::Failure;
-use crate::backend::redis::node::dial::{Budget, dial};
-use crate::backend::redis::node::resolver::Resolver;
 use crate::backend::redis::node::settings::NodeSettings;
 use crate::backend::redis::replica_info::ReplicaInfo;
+use crate::clock;
 use redleader_core::name::LockName;
 use redleader_core::reply::Kind;
 
-/// The wait for the next answer while a subscriber has not answered.
+/// The wait for the next answer while a subscriber has not answered, in addition to the pause between two answers.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The wait after all subscribers have answered, because a proxy may count only some of them.
 const LINGER: Duration = Duration::from_millis(50);
 /// Every answer goes to every subscriber, so the load on a node is quadratic in their number. With 250
 /// subscribers, it can delay other requests beyond the default node timeout.
 const MAX_SUBSCRIBERS: usize = 150;
+/// The limit of the list, because any client of the node can publish answers.
+const MAX_REPLICAS: usize = 200_000;
 
 /// The answers to one request.
 #[derive(Debug, Default)]
@@ -46,26 +50,46 @@ pub(crate) async fn list(lock: &LockName, nodes: &[NodeSettings], number: u64) -
             Err(failure) => listing.failures.push((node.url.name(), failure)),
         }
     }
-    let prefix = &format!("{LISTED}{number}\n");
-    let answer = async |message: Option<[String; 2]>| Some(message?[1].strip_prefix(prefix)?.to_owned());
-    let mut answers = Box::pin(stream::select_all(streams).filter_map(answer).take(MAX_SUBSCRIBERS * nodes.len()));
-    let patience = |listing: &Listing| if listing.unanswered > 0 { ANSWER_TIMEOUT } else { LINGER };
-    while let Ok(Some(lines)) = timeout(patience(&listing), answers.next()).await {
-        listing.unanswered = listing.unanswered.saturating_sub(1);
-        listing.replicas.extend(lines.split('\n').filter_map(ReplicaInfo::parse));
-    }
+    let messages = stream::select_all(streams).filter_map(async |message| message.map(|[_, text]| text));
+    listing.collect(pin!(messages), number).await;
     listing
+}
+
+impl Listing {
+    /// Reads the answers to request `number`, until all have arrived or the remaining processes are silent.
+    async fn collect(&mut self, mut messages: Pin<&mut impl Stream<Item = String>>, number: u64) {
+        let prefix = format!("{LISTED}{number}\n");
+        let patience = ANSWER_TIMEOUT + pause_after_answer(self.unanswered);
+        let ends_at = clock::now() + Topic::List.max_wait() + ANSWER_TIMEOUT;
+        let mut heard_at = clock::now();
+        loop {
+            let wait = if self.unanswered > 0 { patience } else { LINGER };
+            let left = ends_at.min(heard_at + wait).since(clock::now());
+            let Ok(Some(message)) = timeout(left, messages.next()).await else { return };
+            if let Some(lines) = message.strip_prefix(&prefix) {
+                self.unanswered = self.unanswered.saturating_sub(1);
+                self.replicas.extend(lines.split('\n').filter_map(ReplicaInfo::parse));
+                heard_at = clock::now();
+            } else if self.unanswered > 0 && message.starts_with(LISTED) {
+                // The processes answer requests in turn, and are still busy with an earlier one.
+                heard_at = clock::now();
+            }
+            if ends_at <= clock::now() || self.replicas.len() >= MAX_REPLICAS {
+                return;
+            }
+        }
+    }
 }
 
 /// Subscribes and sends the request on one node. Returns the subscription and the number of other subscribers.
 async fn ask(lock: &LockName, node: &NodeSettings, number: u64) -> Result<(Channels, usize), Failure> {
-    let (_, endpoint) = dial(&node.url, &node.tls, &mut Resolver::default(), Budget::new(node.connect_timeout)).await?;
-    let subscribers = publish(node, &endpoint, &lock.channel(), "here 0 ").await?;
+    let mut caller = Caller::connect(node, lock).await?;
+    let subscribers = caller.count_subscribers().await?;
     if subscribers > MAX_SUBSCRIBERS {
         let text = format!("{subscribers} processes use this lock, and at most {MAX_SUBSCRIBERS} can be listed");
         return Err(Failure::new(Kind::Unsupported, text));
     }
-    let channels = Channels::subscribed(node, &endpoint, lock).await?;
-    let receivers = publish(node, &endpoint, &lock.channel(), &format!("{LIST}{number}")).await?;
+    let channels = caller.subscribe().await?;
+    let receivers = caller.publish(&format!("{LIST}{number}")).await?;
     Ok((channels, receivers.saturating_sub(1)))
 }

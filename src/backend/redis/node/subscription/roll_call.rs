@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::{Channels, publish};
-use crate::backend::redis::node::dial::{Budget, dial};
-use crate::backend::redis::node::resolver::Resolver;
+use super::caller::Caller;
 use crate::backend::redis::node::settings::NodeSettings;
 use crate::{clock, random};
 use redleader_core::name::{Identity, LockName};
@@ -38,13 +36,11 @@ pub(crate) async fn identities_if_absent(
 
 /// Runs the roll call on one node.
 async fn call(wanted: &Identity, lock: &LockName, node: &NodeSettings) -> Option<BTreeSet<String>> {
-    let budget = Budget::new(node.connect_timeout);
-    let (_, endpoint) = dial(&node.url, &node.tls, &mut Resolver::default(), budget).await.ok()?;
-    // Publish a dummy response to count subscribers; this needs no extra ACL permission.
-    publish(node, &endpoint, &lock.channel(), "here 0 ").await.ok().filter(|listeners| *listeners <= MAX_LISTENERS)?;
-    let mut channels = Channels::subscribed(node, &endpoint, lock).await.ok()?;
+    let mut caller = Caller::connect(node, lock).await.ok()?;
+    caller.count_subscribers().await.ok().filter(|listeners| *listeners <= MAX_LISTENERS)?;
+    let mut channels = caller.subscribe().await.ok()?;
     let number = random::number().ok()?;
-    let receivers = publish(node, &endpoint, &lock.channel(), &format!("call {number}")).await.ok()?;
+    let receivers = caller.publish(&format!("call {number}")).await.ok()?;
     // This connection is a receiver too.
     let mut missing = receivers.checked_sub(1)?;
     let (mut all, prefix, deadline) = (BTreeSet::new(), format!("here {number} "), clock::now() + REPLY_TIMEOUT);
