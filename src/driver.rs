@@ -14,6 +14,7 @@ pub mod history;
 pub mod observer;
 mod description;
 mod log;
+pub(crate) mod promise;
 mod flapping;
 mod repeated;
 mod error;
@@ -210,6 +211,11 @@ impl Driver {
             self.observer.event(&event);
             self.publisher.note(&event, now);
             self.log.event(now, valid_for, &event);
+            if let Event::SteppingDown { token, .. } = event
+                && let Some(promise) = self.publisher.awaited_promise(now)
+            {
+                self.log.promise(token, promise);
+            }
         }
         Ok(())
     }

@@ -49,10 +49,12 @@ use response::{json, line, respond};
 pub fn public(endpoints: Endpoints) -> Router {
     let streams = Arc::new(Semaphore::new(stream::MAX_STREAMS));
     let leader = |State(endpoints): State<Arc<Endpoints>>, uri: Uri| {
-        ready(with_validity(&uri, |limit| json(&Report::promised(&endpoints.reporter, &endpoints.watch, limit))))
+        ready(with_validity(&endpoints.watch, &uri, |limit| {
+            json(&Report::promised(&endpoints.reporter, &endpoints.watch, limit))
+        }))
     };
     let stream = move |State(endpoints): State<Arc<Endpoints>>, uri: Uri| {
-        ready(with_validity(&uri, |limit| stream::answer(&endpoints, limit, &streams)))
+        ready(with_validity(&endpoints.watch, &uri, |limit| stream::answer(&endpoints, limit, &streams)))
     };
     let router =
         if endpoints.proxy.is_some() { Router::new().route("/drained", get(handover::drained)) } else { Router::new() };

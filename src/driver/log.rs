@@ -13,6 +13,7 @@ use tracing::{debug, error, info, warn};
 
 use super::flapping::{Flapping, LogDecision};
 use super::observer::Explain;
+use super::promise::Promise;
 use super::repeated::Repeated;
 use crate::backend::redis::node::request::ErrorDetail;
 
@@ -119,6 +120,13 @@ impl Log {
         };
         let (lock, node) = (&self.replica.lock, &self.lock_config.nodes[node]);
         info!(%lock, node, reason, elapsed_ms = 0, left_ms = millis(left), "node in quarantine");
+    }
+
+    /// Logs the reason why a step-down does not release the lock yet.
+    pub(super) fn promise(&self, token: Token, promise: Promise) {
+        let lock = &self.replica.lock;
+        let reason = promise.source.explain();
+        info!(%lock, token, reason, left_ms = millis(promise.left), "waiting for the promised validity");
     }
 
     /// Logs and returns the reason why a quorum is impossible.

@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 use crate::clock::{self, BootTimer, Moment};
 use crate::driver::error::ElectionError;
 use crate::driver::history::{History, Past};
+use crate::driver::promise::{Promise, Source};
 use redleader_core::Core;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::event::Event;
@@ -39,6 +40,14 @@ pub trait View: Debug + Send {
     }
     /// Delays any release of the lock until `until`.
     fn promise(&mut self, _until: Moment) {}
+    /// Returns the time until which promises delay a release.
+    fn promised_until(&self) -> Option<Moment> {
+        None
+    }
+    /// Returns the validity of a fresh grant, which no promise can reach.
+    fn max_validity(&self) -> Option<Duration> {
+        None
+    }
 }
 
 impl View for Core {
@@ -60,6 +69,14 @@ impl View for Core {
 
     fn promise(&mut self, until: Moment) {
         self.promise(until);
+    }
+
+    fn promised_until(&self) -> Option<Moment> {
+        self.promised_until()
+    }
+
+    fn max_validity(&self) -> Option<Duration> {
+        Some(self.timing().validity())
     }
 }
 
@@ -107,7 +124,18 @@ struct Latest<V: ?Sized> {
     shown: Option<Arc<Leadership>>,
     /// The message of the last failed request, and its time.
     last_error: Option<Box<(String, Moment)>>,
+    /// The source of the longest promise. Before the first, only a recovered lock has one.
+    promised_by: Source,
     view: V,
+}
+
+impl<V: View + ?Sized> Latest<V> {
+    /// Returns the promise that keeps a voluntary step-down from releasing the lock, if any.
+    fn awaited_promise(&self, now: Moment) -> Option<Promise> {
+        self.view.belief()?.stepping_down.filter(|reason| reason.is_voluntary())?;
+        let until = self.view.promised_until().filter(|until| now < *until)?;
+        Some(Promise { left: until.since(now), source: self.promised_by })
+    }
 }
 
 impl Latest<dyn View> {
@@ -142,7 +170,15 @@ pub fn channel<V: View + 'static>(view: V) -> (Publisher<V>, Watch) {
         changed: Notify::new(),
         last_tick_us: AtomicU64::new(clock::now().as_micros()),
         history: History::default(),
-        latest: Mutex::new(Latest { count: 0, must_notify: false, end: None, shown: None, last_error: None, view }),
+        latest: Mutex::new(Latest {
+            count: 0,
+            must_notify: false,
+            end: None,
+            shown: None,
+            last_error: None,
+            promised_by: Source::DeadProcess,
+            view,
+        }),
     });
     (Publisher(Arc::clone(&shared)), Watch { shared, seen: 0 })
 }
@@ -172,11 +208,21 @@ impl Watch {
     /// Returns the leadership and the time, and promises its validity for at most `limit` (protocol rule 27). Both
     /// happen under one mutex, so that no release can come between them.
     #[cfg(feature = "program")]
-    pub(crate) fn promise(&self, limit: Duration) -> (Arc<Leadership>, Moment) {
+    pub(crate) fn promise(&self, limit: Duration, source: Source) -> (Arc<Leadership>, Moment) {
         let mut latest = self.shared.latest();
         let (leadership, now) = (latest.leadership(), clock::now());
-        latest.view.promise(now + leadership.valid_for(now).min(limit));
+        let validity = leadership.valid_for(now).min(limit);
+        if !validity.is_zero() && latest.view.promised_until() < Some(now + validity) {
+            latest.view.promise(now + validity);
+            latest.promised_by = source;
+        }
         (leadership, now)
+    }
+
+    /// Returns the validity of a fresh grant, which no promise can reach.
+    #[cfg(feature = "program")]
+    pub(crate) fn max_validity(&self) -> Option<Duration> {
+        self.shared.latest().view.max_validity()
     }
 
     /// Returns the cooldown or delay during which this replica leaves a free lock to others, if any.
@@ -188,6 +234,11 @@ impl Watch {
     /// Returns a one-line description of the replica's state and its cause. This is the body of `/readyz`.
     pub(crate) fn reason(&self, leadership: &Leadership, now: Moment) -> String {
         let mut reason = leadership.reason(now);
+        if leadership.belief(now).is_some_and(|belief| belief.stepping_down.is_some())
+            && let Some(promise) = self.shared.latest().awaited_promise(now)
+        {
+            return format!("{reason}; {promise}");
+        }
         // Only the server's message names the quota or policy that rejects writes, while reads still succeed.
         let is_vacant = leadership.belief(now).is_none() && leadership.holder(now).is_none();
         if is_vacant
@@ -329,6 +380,10 @@ impl<V: View> Publisher<V> {
     /// Runs `act` on the state without counting it as a change. `act` must not change what readers see.
     pub(super) fn with_view<R>(&self, act: impl FnOnce(&mut V) -> R) -> R {
         act(&mut self.0.latest().view)
+    }
+
+    pub(super) fn awaited_promise(&self, now: Moment) -> Option<Promise> {
+        self.0.latest().awaited_promise(now)
     }
 
     /// Wakes waiting readers. This costs as much as a write to a node, so call it after the writes.

@@ -1,17 +1,18 @@
 //! The state shared by all handlers, and helpers for the routes on `--listen` and `--control`.
 
 use std::future::ready;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use axum::routing::{MethodRouter, get};
+use tracing::warn;
 
 use super::report::{Report, Reporter};
 use super::response::{json, line};
-use crate::clock::Moment;
+use crate::clock::{Moment, millis};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::input::duration;
@@ -57,11 +58,25 @@ pub(super) fn leader(endpoints: &Endpoints) -> Response {
 }
 
 /// Calls `answer` with the maximum validity from the query parameter `for`, which is unlimited by default.
-pub(super) fn with_validity(uri: &Uri, answer: impl FnOnce(Duration) -> Response) -> Response {
+pub(super) fn with_validity(watch: &Watch, uri: &Uri, answer: impl FnOnce(Duration) -> Response) -> Response {
     let mut parameters = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
     match parameters.find(|(key, _)| key == "for").map(|(_, value)| duration::parse(&value)) {
         None => answer(Duration::MAX),
-        Some(Ok(limit)) => answer(limit),
+        Some(Ok(limit)) => {
+            warn_if_unattainable(watch, limit);
+            answer(limit)
+        }
         Some(Err(err)) => line(StatusCode::BAD_REQUEST, format_args!("`for` {err}")),
     }
+}
+
+/// Warns of a `for` that no response can reach, because an app that waits for that validity never works. Apps repeat
+/// their request all the time, so only the first is logged.
+fn warn_if_unattainable(watch: &Watch, wanted: Duration) {
+    static WARNING: Once = Once::new();
+    let Some(limit) = watch.max_validity().filter(|limit| *limit <= wanted) else { return };
+    let reason = "validForMs is always below limit_ms, so an app that waits for its ?for= never works: raise --ttl to \
+                  at least twice that time, or ask for less";
+    WARNING
+        .call_once(|| warn!(for_ms = millis(wanted), limit_ms = millis(limit), reason, "requested validity too long"));
 }

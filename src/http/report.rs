@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::clock::{Moment, millis};
+use crate::driver::promise::Source;
 use crate::driver::watch::Watch;
 use crate::wall_clock;
 use redleader_core::leadership::{Leadership, NodeView};
@@ -136,7 +137,13 @@ impl Report {
     /// Builds a report for an app. Its validity is at most `limit`, and is a promise (protocol rule 27).
     #[must_use]
     pub fn promised(reporter: &Reporter, watch: &Watch, limit: Duration) -> Self {
-        let (leadership, now) = watch.promise(if reporter.has_child { Duration::ZERO } else { limit });
+        let source = if limit == Duration::MAX { Source::UnlimitedRequest } else { Source::LimitedRequest };
+        Self::promised_by(source, reporter, watch, limit)
+    }
+
+    /// Like [`Report::promised`], with the source that a delayed step-down names.
+    pub(crate) fn promised_by(source: Source, reporter: &Reporter, watch: &Watch, limit: Duration) -> Self {
+        let (leadership, now) = watch.promise(if reporter.has_child { Duration::ZERO } else { limit }, source);
         let (report, validity) = (Self::of(reporter, &leadership, now), leadership.valid_for(now).min(limit));
         Self {
             reason: watch.reason(&leadership, now),

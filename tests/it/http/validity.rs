@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use test_support::{Port, Replica, ReplicaOptions, Servers, assert_safe, let_time_pass};
+use test_support::{Port, Replica, ReplicaOptions, Servers, TempDir, assert_safe, eventually, let_time_pass};
 
 const SOON: Duration = Duration::from_secs(60);
 const TIMERS: [&str; 4] = ["--ttl", "3s", "--node-timeout", "600ms"];
+const WAITING: &str = "waiting for the promised validity";
 
 fn options(nodes: &Servers, identity: &str) -> ReplicaOptions {
     ReplicaOptions::new(&format!("validity-{}", nodes[0].port()), identity, &nodes.urls()).args(TIMERS)
@@ -82,6 +83,8 @@ fn a_restarted_sidecar_honours_the_validity_that_the_dead_process_reported() {
     restarted.wait_elected(1, SOON);
     restarted.term();
     assert_elected_after(&standby, valid_until);
+    let line = restarted.wait_for_message(WAITING, 1, SOON);
+    assert!(line.text("reason").contains("previous process"), "{line:?}");
 }
 
 #[test]
@@ -110,4 +113,45 @@ fn observers_do_not_delay_a_handover() {
     let began = leader.wait_for_message("stepping down", 1, SOON).at();
     let took = leader.wait_for_message("stepped down", 1, SOON).at().saturating_sub(began);
     assert!(took < 1000, "the step-down took {took} ms, as if it had waited for a validity");
+    assert!(leader.logged(WAITING).is_empty());
+}
+
+#[test]
+fn a_delayed_handover_names_the_validity_and_its_source() {
+    let nodes = Servers::start(1);
+    let directory = TempDir::new();
+    let file = directory.path().join("leader.json").display().to_string();
+    let start = |lock: &str| ReplicaOptions::new(lock, "leader", &nodes.urls()).args(["--ttl", "6s"]);
+    // The longest promise counts, and not the last one.
+    let rows = [
+        (start("plain").start(), &["/leader", "/leader?for=1s"][..], "without ?for="),
+        (start("limited").start(), &["/leader?for=3s"], "in its ?for="),
+        (start("file").args(["--leadership-file", &file]).start(), &["/leader?for=1s"], "the leadership file"),
+    ];
+    for (leader, paths, source) in rows {
+        leader.wait_elected(1, SOON);
+        paths.iter().for_each(|path| assert_eq!(report(&leader, path)["leading"], true));
+        leader.term();
+        let line = leader.wait_for_message(WAITING, 1, SOON);
+        assert!(line.text("reason").contains(source), "{line:?}");
+        assert!((1..=5400).contains(&line.number("left_ms").unwrap()), "{line:?}");
+        let (status, body) = leader.readyz();
+        assert_eq!(status, 503);
+        assert!(body.starts_with("stepping-down: shutdown; keeping the lock for ") && body.contains(source), "{body}");
+    }
+}
+
+#[test]
+fn a_validity_that_the_ttl_cannot_give_is_logged_once() {
+    let nodes = Servers::start(1);
+    let replica = ReplicaOptions::new("short", "a", &nodes.urls()).args(["--ttl", "2s"]).start();
+    eventually("the replica listens", SOON, || replica.get("/leader").ok());
+    for path in ["/leader?for=1s", "/leader?for=2s", "/leader?for=2s", "/leader?for=1h"] {
+        assert_eq!(replica.get(path).unwrap().status, 200);
+    }
+    replica.term();
+    replica.wait_for_message("stopping", 1, SOON);
+    let lines = replica.logged("requested validity too long");
+    let numbers = Vec::from_iter(lines.iter().map(|line| (line.number("for_ms"), line.number("limit_ms"))));
+    assert_eq!(numbers, [(Some(2000), Some(1800))]);
 }

@@ -70,6 +70,13 @@ impl Core {
         })
     }
 
+    /// Returns the end of the longest validity that an app was given in this leadership (rule 27).
+    #[must_use]
+    pub fn promised_until(&self) -> Option<Moment> {
+        let Phase::Leading(leading) = &self.phase else { return None };
+        Some(leading.promised_until)
+    }
+
     fn view_node(&self, node: NodeIndex, median_clock: Option<i64>) -> NodeView {
         let tracker = &self.nodes[node];
         let valid_until = match &self.phase {
