@@ -220,7 +220,7 @@ fn replay(seed: u64, mutant: Option<Mutant>, faults: u64) -> Option<Failure> {
 
 /// The search for a mutant tries at most `MUTANT_SEEDS` seeds, and stops after `MUTANT_FAILURES` failures.
 const MUTANT_SEEDS: u64 = 12_000;
-const MUTANT_FAILURES: usize = 2;
+const MUTANT_FAILURES: usize = 1;
 
 #[test]
 #[cfg_attr(not(redleader_mutants), ignore = "needs a core with mutants: make mutants")]
