@@ -1,0 +1,41 @@
+//! Tests that clients and apps cannot tell the proxy from a direct connection while the leader stays the same. They use
+//! the real binary, a real Redis node, and real nginx, Node.js, Go and Python servers.
+
+#![allow(
+    unreachable_pub,
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test may panic and print, and nothing here is anyone's API"
+)]
+
+// The fixtures of other test targets.
+#[allow(dead_code, reason = "tests/proxy uses the rest")]
+#[path = "../proxy/apps.rs"]
+mod apps;
+#[allow(dead_code, reason = "tests/proxy uses the rest")]
+#[path = "../proxy/connection.rs"]
+mod connection;
+#[allow(dead_code, reason = "tests/handover uses the rest")]
+#[path = "../handover/programs.rs"]
+mod programs;
+
+// The fixtures of this one.
+mod client;
+mod excused;
+mod exchange;
+mod generator;
+mod load;
+mod namespace;
+mod nginx;
+mod routes;
+mod scripted;
+mod servers;
+
+// The tests.
+mod app_connections;
+mod backpressure;
+mod comparison;
+mod endings;
+mod heads;
+mod ports;
+mod reverse_proxy;

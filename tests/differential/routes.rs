@@ -1,0 +1,81 @@
+//! The three ways to one app: directly, through the leader, and through a standby.
+
+use test_support::{Port, Replica, ReplicaOptions, SOON, Servers, eventually};
+
+/// Timers with which the leader stays on a busy host. A longer TTL would delay each test's first election.
+const TIMERS: [&str; 4] = ["--ttl", "6s", "--node-timeout", "1s"];
+
+/// A way to the app.
+#[derive(Clone, Debug)]
+pub struct Route {
+    pub name: &'static str,
+    pub address: String,
+}
+
+/// A replica with a proxy.
+pub struct Sidecar {
+    pub replica: Replica,
+    port: Port,
+    _peer: Port,
+}
+
+impl Sidecar {
+    fn start(role: &str, nodes: &Servers, protocol: &str, app: &str) -> Self {
+        let port = Port::claim();
+        let peer = Port::claim();
+        // As in a pod, the app and the peer port share an IP address.
+        let (host, _) = app.rsplit_once(':').unwrap();
+        let proxy = format!("{protocol}:{}={app}", port.address());
+        let peer_address = format!("{host}:{}", peer.number());
+        // Equal identities in parallel tests would contend for the instance lock.
+        let identity = format!("{role}-{}", port.number());
+        let options = ReplicaOptions::new("differential", &identity, &nodes.urls()).args(TIMERS);
+        let replica = options.args(["--proxy", &proxy, "--peer-address", &peer_address]).start();
+        replica.wait_for_message("proxy listening", 1, SOON);
+        Self { replica, port, _peer: peer }
+    }
+}
+
+/// A leader in front of an app that the test has started, and a standby.
+pub struct Routes {
+    pub leader: Sidecar,
+    standby: Sidecar,
+    app: String,
+    _missing_app: Port,
+    _nodes: Servers,
+}
+
+impl Routes {
+    pub fn start(protocol: &str, app: &str) -> Self {
+        let nodes = Servers::start(1);
+        let leader = Sidecar::start("leader", &nodes, protocol, app);
+        eventually("the first replica leads", SOON, || leader.replica.leads().then_some(()));
+        // The standby has no app, so every response on its route comes through the leader.
+        let missing_app = Port::claim();
+        let (host, _) = app.rsplit_once(':').unwrap();
+        let standby = Sidecar::start("standby", &nodes, protocol, &format!("{host}:{}", missing_app.number()));
+        standby.replica.wait_for_holder(&leader.replica, SOON);
+        Self { leader, standby, app: app.to_owned(), _missing_app: missing_app, _nodes: nodes }
+    }
+
+    pub fn direct(&self) -> Route {
+        Route { name: "directly", address: self.app.clone() }
+    }
+
+    pub fn through_leader(&self) -> Route {
+        Route { name: "through the leader", address: self.leader.port.address() }
+    }
+
+    pub fn through_standby(&self) -> Route {
+        Route { name: "through a standby", address: self.standby.port.address() }
+    }
+
+    pub fn proxied(&self) -> [Route; 2] {
+        [self.through_leader(), self.through_standby()]
+    }
+
+    /// Returns all routes. The direct one is first, so that a wrong expectation fails there.
+    pub fn all(&self) -> [Route; 3] {
+        [self.direct(), self.through_leader(), self.through_standby()]
+    }
+}
