@@ -7,8 +7,8 @@ use serde_json::Value as Json;
 
 use test_support::resp::Client;
 use test_support::{
-    Certificates, Flavour, Replica, ReplicaOptions, SOON, Server, ServerOptions, Servers, binary, boot_ms, eventually,
-    figure, run, scale,
+    Certificates, Flavour, ReplicaOptions, SOON, Server, ServerOptions, Servers, binary, boot_ms, eventually, figure,
+    run, scale,
 };
 
 const LOCK: &str = "my-job";
@@ -76,8 +76,12 @@ fn five_loops_of_the_command_get_complete_lists_and_cost_no_leadership() {
     let ca = certificates.ca().display().to_string();
     let server = Server::start(Flavour::Redis70, ServerOptions::new().tls(&certificates));
     let start = |name: &str| ReplicaOptions::new(LOCK, name, &[server.url()]).args(["--redis-ca-file", &ca]).start();
-    let replicas: Vec<Replica> = (0..count).map(|number| start(&format!("app-{number}"))).collect();
-    wait_for_subscribers(&server, count);
+    let mut replicas = Vec::new();
+    // On a busy host, simultaneous TLS handshakes would all time out and be repeated.
+    for number in 1..=count {
+        replicas.push(start(&format!("app-{number}")));
+        wait_for_subscribers(&server, number);
+    }
     let leader = eventually("a replica leads", SOON * 3, || replicas.iter().find(|replica| replica.leads()));
     let token = leader.leader_json()["token"].clone();
 
