@@ -140,6 +140,11 @@ fn value(syntax: &mut Syntax<'_>, name: &str, it: &Value) -> Option<String> {
         inputs += &format!("a{at}: {}, ", syntax.of(&input[1]));
         arguments += &format!("a{at}, ");
     }
+    // A reference within `impl Trait` needs a named lifetime.
+    if inputs.contains("Item = &") {
+        inputs = inputs.replace("Item = &", "Item = &'a ");
+        generics.insert_str(0, "'a, ");
+    }
     let (before, after) = match (inner["header"]["is_async"] == true, inner["header"]["is_const"] == true) {
         (true, _) => ("async ", ".await"),
         (_, true) => ("const ", ""),
