@@ -1,5 +1,6 @@
 //! A client that continuously calls the Service from outside the pods, and records which pod answers.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
@@ -15,6 +16,9 @@ pub const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Minimum time between two leaderships of one replica. The cooldown after a resign is much longer.
 const REELECTION_MILLIS: u64 = 3000;
+
+/// Maximum time for which an excused pod may answer after its successor has begun to: a few readiness probes.
+pub const LATE_ANSWER_MILLIS: u64 = 5000;
 
 /// Minimum time between two answers that indicates a failed call.
 const FAILED_CALL_MILLIS: u64 = 400;
@@ -34,7 +38,16 @@ pub struct Answer {
 pub struct Caller {
     answers: Option<Repeated<Vec<Answer>>>,
     began: u64,
-    is_checked: bool,
+    check: Check,
+}
+
+/// The assertion that a [`Caller`] makes when it ends.
+enum Check {
+    Nothing,
+    /// No two pods answered in turn.
+    Exclusive,
+    /// The same, apart from the late answers of pods that are not in this list: see [`CallLog::without_late_answers`].
+    ExcusingAllBut(Vec<String>),
 }
 
 impl Drop for Caller {
@@ -57,7 +70,15 @@ impl Caller {
     /// Starts calling this address, with a new connection for each call.
     pub fn start(address: &str) -> Self {
         let mut caller = Self::unchecked(address);
-        caller.is_checked = true;
+        caller.check = Check::Exclusive;
+        caller
+    }
+
+    /// Like [`Self::start`], for a rollback to a release whose leader may answer until its next probe. Only the pods
+    /// that the rollback starts are excused, and not those in `current`.
+    pub fn excusing_all_but(address: &str, current: Vec<String>) -> Self {
+        let mut caller = Self::unchecked(address);
+        caller.check = Check::ExcusingAllBut(current);
         caller
     }
 
@@ -81,7 +102,7 @@ impl Caller {
                 answers.push(Answer { sent, received: boot_ms(), name });
             }
         });
-        Self { answers: Some(answers), began: boot_ms(), is_checked: false }
+        Self { answers: Some(answers), began: boot_ms(), check: Check::Nothing }
     }
 
     /// Stops calling and returns the results.
@@ -94,17 +115,39 @@ impl Caller {
     fn end(&mut self) -> CallLog {
         let answers = self.answers.take().map(Repeated::finish).unwrap_or_default();
         let seen = CallLog { answers, began: self.began, ended: boot_ms() };
-        let overlap = seen.overlap();
-        assert_safe!(
-            !self.is_checked || overlap == 0,
-            "two pods answered in turn for {overlap} ms: {:?}",
-            seen.names()
-        );
+        let overlap = match &self.check {
+            Check::Nothing => return seen,
+            Check::Exclusive => seen.overlap(),
+            Check::ExcusingAllBut(current) => {
+                seen.without_late_answers(|name| current.iter().all(|pod| pod != name)).overlap()
+            }
+        };
+        assert_safe!(overlap == 0, "two pods answered in turn for {overlap} ms: {:?}", seen.names());
         seen
     }
 }
 
 impl CallLog {
+    /// Removes the answers that an excused pod gave within [`LATE_ANSWER_MILLIS`] of its successor's first answer. A
+    /// late answer of any other pod stays, even if its successor is excused.
+    pub fn without_late_answers(&self, is_excused: impl Fn(&str) -> bool) -> Self {
+        let mut replaced_at: BTreeMap<&str, u64> = BTreeMap::new();
+        let mut leader: Option<&str> = None;
+        let mut answers = Vec::new();
+        for answer in &self.answers {
+            let name = answer.name.as_str();
+            let is_late = replaced_at.get(name).is_some_and(|at| answer.sent < at + LATE_ANSWER_MILLIS);
+            if is_late && is_excused(name) {
+                continue;
+            }
+            if let Some(former) = leader.replace(name).filter(|former| *former != name) {
+                replaced_at.insert(former, answer.received);
+            }
+            answers.push(answer.clone());
+        }
+        Self { answers, began: self.began, ended: self.ended }
+    }
+
     /// Returns the longest time without an answer, in milliseconds.
     pub fn gap(&self) -> u64 {
         let starts = std::iter::once(self.began).chain(self.answers.iter().map(|answer| answer.received));

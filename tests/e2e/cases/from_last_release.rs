@@ -7,10 +7,11 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
-use crate::caller::{CallLog, Caller};
+use crate::caller::{Answer, CallLog, Caller, LATE_ANSWER_MILLIS};
 use crate::case::{Case, Stage, reduced_in_ci};
 use crate::cluster::{Cluster, IMAGE, must_succeed};
 use crate::gitops::sync;
+use crate::pod;
 use crate::release::{LONG, Release, chart};
 use crate::released::{chart_of, tag};
 use crate::witness::Witness;
@@ -28,13 +29,19 @@ pub const CASES: &[Case] = &[
         "upgrade-gitops",
         gitops_upgrade,
         "switching from readiness to label without cluster access takes one handover, without two leaders",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "upgrade-lease-record",
         lease::both_directions,
         "earlier releases and this build read each other's held, released and reserved Lease",
     )
     .in_stage(Stage::Trials),
+    Case::new(
+        "upgrade-excuse",
+        only_late_answers_are_excused,
+        "the check of a rollback to 0.2.0 finds every other overlap",
+    ),
     Case::new("upgrade-values", values::still_accepted, "the charts still accept every released value"),
 ];
 
@@ -111,7 +118,13 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
         release.values.push(tag(image));
         // A leader of 0.2.0 can lose the lock without notice while the Redis nodes are replaced, and gets requests until
         // its next probe: see docs/guides/upgrading.md. The logs must still show one leader at a time.
-        let start_caller = if image == Released::oldest().image() { Caller::unchecked } else { Caller::start };
+        let start_caller = |address: &str| {
+            if image == Released::oldest().image() {
+                Caller::excusing_all_but(address, release.all_pods().iter().map(pod::name).collect())
+            } else {
+                Caller::start(address)
+            }
+        };
         let seen = record_calls(&release, start_caller, || {
             must_succeed("helm upgrade", release.put("upgrade", &chart, &[]));
             rolled_out(&release, image);
@@ -123,6 +136,22 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
     }
     release.uninstall();
     witness.finish().assert_clean(&format!("{} by the logs", setup.name));
+}
+
+/// Checks the exception in [`upgrade_and_roll_back`] on made-up answers, one every 100 ms.
+fn only_late_answers_are_excused(_: &Cluster) {
+    let overlap = |names: &[&str]| {
+        let answer =
+            |(at, name): (u64, &&str)| Answer { sent: at * 100, received: at * 100 + 1, name: (*name).to_owned() };
+        let seen = CallLog { answers: (0..).zip(names).map(answer).collect(), began: 0, ended: 0 };
+        assert!(seen.overlap() > 0, "{names:?} has no overlap to excuse");
+        seen.without_late_answers(|name| name.starts_with("old")).overlap()
+    };
+    assert_eq!(overlap(&["new", "old-a", "old-b", "old-a", "old-b", "old-a", "old-b"]), 0);
+    assert!(overlap(&["new-a", "new-b", "new-a", "new-b", "old"]) > 0, "two pods of this build");
+    assert!(overlap(&["new", "old", "new", "old"]) > 0, "this build answers after a leader of 0.2.0 has begun to");
+    let too_long = ["old-a", "old-b"].repeat(usize::try_from(LATE_ANSWER_MILLIS / 100).unwrap());
+    assert!(overlap(&too_long) > 0, "a leader of 0.2.0 answers for longer than its probes explain");
 }
 
 /// Upgrades like Argo CD, which renders without cluster access.
@@ -150,7 +179,7 @@ fn gitops_upgrade(cluster: &Cluster) {
 }
 
 /// Calls the Service from one second before an action until the next leader answers.
-fn record_calls(release: &Release<'_>, start_caller: fn(&str) -> Caller, inject: impl FnOnce()) -> CallLog {
+fn record_calls(release: &Release<'_>, start_caller: impl FnOnce(&str) -> Caller, inject: impl FnOnce()) -> CallLog {
     release.wait_serving(&release.service());
     let caller = start_caller(&release.service());
     let_time_pass("baseline calls", Duration::from_secs(1));
