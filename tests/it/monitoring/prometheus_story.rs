@@ -3,7 +3,7 @@
 //! One Prometheus scrapes them and evaluates every rule. Another has a [`week`] of data that is backfilled from their
 //! metrics, and runs every query of the dashboards. The panels have to match the tables in prometheus_story/panels.md.
 //!
-//! The dashboards and rules of an earlier release run on the same replicas, and one replica is of that release.
+//! The dashboards and rules of an earlier release run on the same replicas, and one replica is of an earlier release.
 
 mod grafana;
 mod states;
@@ -34,7 +34,8 @@ fn released_replica() -> Released {
     scale().pick(Released::newest(), Released::newest_without("timeout-metric"))
 }
 
-/// The rules and dashboards of [`released_replica`].
+/// The rules and dashboards of the last release without the timeout metric. Later dashboards have fallback queries for
+/// older replicas, which are empty here.
 struct ReleasedFiles {
     rules: String,
     dashboards: [String; 2],
@@ -43,7 +44,8 @@ struct ReleasedFiles {
 impl ReleasedFiles {
     /// Returns `None` if the Git history lacks the release.
     fn read() -> Option<Self> {
-        let files = released_replica().sources()?.join("charts/redleader-monitoring/files");
+        let release = Released::all().into_iter().rfind(|release| !release.has("timeout-metric")).unwrap();
+        let files = release.sources()?.join("charts/redleader-monitoring/files");
         let read = |name| std::fs::read_to_string(files.join(name)).unwrap();
         Some(Self {
             rules: read("rules.yaml"),
