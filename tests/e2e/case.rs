@@ -90,6 +90,15 @@ pub fn reduced_in_ci(left_out: &str) {
     }
 }
 
+/// Returns all items with SCALE=soak. Otherwise, returns those that `is_in_ci` accepts, and lists `left_out` in the
+/// summary.
+pub fn sample<T>(left_out: &str, items: impl IntoIterator<Item = T>, is_in_ci: impl Fn(&T) -> bool) -> Vec<T> {
+    reduced_in_ci(left_out);
+    let chosen: Vec<T> = items.into_iter().filter(|item| scale() == Scale::Soak || is_in_ci(item)).collect();
+    assert!(!chosen.is_empty(), "the sample is empty: {left_out}");
+    chosen
+}
+
 struct NotRun(String);
 
 /// The outcome of a case.

@@ -21,7 +21,7 @@
 //! * `extend_times`: the intervals at which extends reach the Redis nodes.
 //! * `firewall`, `api_proxy`: fault injection between pods and the API server.
 //!
-//! `e2e` runs all cases, except that a few, such as those that need a release build, run only with SCALE=soak.
+//! `e2e` runs all cases, except those that run only with SCALE=soak, which it lists.
 //! `e2e WORD…` runs the cases whose names contain one of the words, and `e2e --list` lists them. KEEP=1 keeps the
 //! cluster for debugging. API_ONLY=1 starts only the API server, which is enough for the cases that run no pods.
 

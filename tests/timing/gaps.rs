@@ -1,6 +1,6 @@
 //! The time without a leader, compared with the formulae in docs/concepts/failure-modes.md.
 
-use test_support::candidates::{LOCK, PATIENCE, SETS};
+use test_support::candidates::{LOCK, PATIENCE, sets};
 use test_support::locker::ms;
 use test_support::{
     Mode, Proxy, Replica, Server, Servers, Timers, assert_safe, boot_ms, eventually, figure, let_time_pass, scale,
@@ -18,7 +18,7 @@ struct Pair {
 /// Ends a leadership on each set of nodes, each time at another point between two extends, and checks the gap against
 /// `bound`. `fault` returns the time at which the leadership ended.
 fn measure(what: &str, bound: fn(Timers) -> u64, fault: fn(&Pair) -> u64) {
-    for (run, (flavour, nodes)) in (0..scale().pick(4, 400)).zip(SETS.into_iter().cycle()) {
+    for (run, (flavour, nodes)) in (0..scale().pick(2, 400)).zip(sets().iter().copied().cycle()) {
         with_timers(|timers| {
             let servers = Servers::of(flavour, nodes);
             let (paths, urls) = Proxy::before(&servers);

@@ -1,6 +1,6 @@
 //! An outage of a majority of nodes: the leader steps down in time, no replica exits, and one leads after the outage.
 
-use test_support::candidates::{Candidates, Led, PATIENCE, SETS};
+use test_support::candidates::{Candidates, Led, PATIENCE, sets};
 use test_support::locker::ms;
 use test_support::{
     Data, Mode, Proxy, Replica, Server, Servers, Timers, assert_safe, boot_ms, eventually, stays_true, with_timers,
@@ -9,7 +9,7 @@ use test_support::{
 
 #[test]
 fn a_partitioned_majority_ends_leadership_until_it_is_back() {
-    for (flavour, nodes) in SETS {
+    for &(flavour, nodes) in sets() {
         with_timers(|timers| {
             let servers = Servers::of(flavour, nodes);
             let (proxies, urls) = Proxy::before(&servers);
@@ -45,7 +45,7 @@ fn a_majority_that_hung_does_not_keep_the_key_of_the_finished_leadership() {
 
 #[test]
 fn a_majority_that_restarts_empty_ends_leadership_for_one_quarantine() {
-    for (flavour, nodes) in SETS {
+    for &(flavour, nodes) in sets() {
         with_timers(|timers| {
             let mut servers = Servers::of(flavour, nodes);
             let mut candidates = Candidates::start(timers, &[servers.urls(), servers.urls()]);

@@ -12,8 +12,13 @@ pub const PATIENCE: Duration = Duration::from_secs(30);
 pub const LOCK: &str = "job";
 
 /// The server flavours and node counts that tests/README.md lists.
-pub const SETS: [(Flavour, usize); 4] =
+const SETS: [(Flavour, usize); 4] =
     [(Flavour::Redis70, 3), (Flavour::Redis70, 5), (Flavour::Redis62, 3), (Flavour::Valkey9, 3)];
+
+/// Returns the sets for a test that repeats on each. SCALE=ci takes five nodes of Redis 7.0 and three of Redis 6.2.
+pub fn sets() -> &'static [(Flavour, usize)] {
+    crate::scale().pick(&SETS[1..3], &SETS)
+}
 
 /// A current leadership, according to the leader's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

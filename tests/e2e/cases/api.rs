@@ -27,7 +27,7 @@ pub const CASES: &[Case] = &[Case::new(
 
 /// Returns the length of the outage.
 pub fn outage_length() -> Duration {
-    Duration::from_secs(scale().pick(60, 300))
+    Duration::from_secs(scale().pick(30, 300))
 }
 
 fn stopped(cluster: &Cluster) {

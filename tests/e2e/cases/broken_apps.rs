@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::caller::Caller;
-use crate::case::Case;
+use crate::case::{Case, sample};
 use crate::cases::events::{GATE, LABEL, Mode, READINESS, WRAP};
 use crate::cluster::{Cluster, WEB, WEB_2, must_succeed, package};
 use crate::pod::{name, report, wait_for_process};
@@ -90,12 +90,12 @@ fn label_mode_keeps_serving(cluster: &Cluster) {
         figure(&format!("label, {what}"), &format!("nobody answered for {} ms", seen.gap()));
         assert!(Duration::from_millis(seen.gap()) < TTL, "{what}: {:?}", seen.names());
     };
-    for (app, image) in APPS {
+    for ((app, image), event_in_ci) in APPS.into_iter().zip(EVENTS) {
         upgrade(&mut release, app, image);
         eventually("a new pod's sidecar runs", LONG, || {
             release.pods().iter().filter(|pod| runs_app(pod, app)).find_map(report)
         });
-        for event in EVENTS {
+        for event in sample("broken-upgrade with every event for each app", EVENTS, |event| *event == event_in_ci) {
             let leader =
                 eventually(event, LONG, || release.leader().filter(|pod| inject(&release, &LABEL, event, pod)));
             release.next_leader(&[&leader]);

@@ -6,7 +6,7 @@ use std::thread;
 use serde_json::{Value, json};
 
 use crate::bench::Bench;
-use crate::case::Case;
+use crate::case::{Case, sample};
 use crate::cluster::{Cluster, IMAGE, feed, must_succeed, package};
 use crate::foreign::{APP, VALUES, created, helm, uninstall};
 use crate::pod::{name, role};
@@ -33,7 +33,8 @@ pub const CASES: &[Case] = &[
         "component-running",
         running_release,
         "server-side apply adds the sidecar to a `helm create` release, and upgrades keep it, without two leaders",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "component-rendering",
         rendering,
@@ -43,7 +44,8 @@ pub const CASES: &[Case] = &[
         "component-neighbours",
         neighbours,
         "two apps in one namespace keep their locks and RBAC limits through a component upgrade and rollback",
-    ),
+    )
+    .soak_only(),
 ];
 
 /// Compares the files in deploy with those that the fixture chart renders from the library and the injector's defaults.
@@ -204,9 +206,14 @@ pub fn manifests(name: &str, replicas: u8) -> Vec<Value> {
 
 fn deployment_in_both_modes(cluster: &Cluster) {
     let manifests = manifests("my-app", 3);
+    // The `kinds-` cases also run the component `label`.
+    let modes = [("component-label", "label"), ("component-ready", "readiness")];
+    let modes = sample("component-app with the component label", modes, |(_, mode)| *mode == "readiness");
     thread::scope(|scope| {
-        scope.spawn(|| test_workload(cluster, "component-label", "label", "deployment", &manifests, 3));
-        scope.spawn(|| test_workload(cluster, "component-ready", "readiness", "deployment", &manifests, 3));
+        for (name, mode) in modes {
+            let manifests = &manifests;
+            scope.spawn(move || test_workload(cluster, name, mode, "deployment", manifests, 3));
+        }
     });
 }
 

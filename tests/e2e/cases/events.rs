@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::caller::{CallLog, Caller, call};
-use crate::case::{Case, Stage};
+use crate::case::{Case, Stage, sample};
 use crate::cluster::{Cluster, WEB, WEB_2, must_succeed};
 use crate::pod::{condition, name, process};
 use crate::release::{LONG, ONE_NODE, Release};
@@ -56,6 +56,8 @@ pub struct Mode {
     pub binary: &'static str,
     /// True if all replicas become Ready, so that `helm --wait` returns.
     helm_waits: bool,
+    /// The events that SCALE=ci injects. The default mode gets all, and the others those that they handle differently.
+    events_in_ci: &'static [&'static str],
 }
 
 pub const READINESS: Mode = Mode {
@@ -64,32 +66,48 @@ pub const READINESS: Mode = Mode {
     container: "redleader",
     binary: "/redleader",
     helm_waits: false,
+    events_in_ci: &[RESIGN, ROLLOUT],
 };
 
-pub const LABEL: Mode = Mode { name: "label", values: &["mode=label", "app.port=8080"], helm_waits: true, ..READINESS };
-pub const LEASE: Mode = Mode { name: "lease", values: &["lease.enabled=true", "app.port=8080"], ..LABEL };
-pub const GATE: Mode = Mode { name: "gate", values: &["mode=gate", "app.port=8080"], ..READINESS };
+pub const LABEL: Mode = Mode {
+    name: "label",
+    values: &["mode=label", "app.port=8080"],
+    helm_waits: true,
+    events_in_ci: &[RESIGN, DELETE, KILL, KILL_APP, EVICT, ROLLOUT, SCALE],
+    ..READINESS
+};
+pub const LEASE: Mode =
+    Mode { name: "lease", values: &["lease.enabled=true", "app.port=8080"], events_in_ci: &[DELETE, KILL], ..LABEL };
+pub const GATE: Mode =
+    Mode { name: "gate", values: &["mode=gate", "app.port=8080"], events_in_ci: &[RESIGN, DELETE], ..READINESS };
 pub const WRAP: Mode = Mode {
     name: "wrap",
     values: &["mode=label", "wrap.enabled=true", "app.port=8080", "app.command={/web}"],
     container: "app",
     binary: "/run/redleader/bin/redleader",
     helm_waits: true,
+    events_in_ci: &[DELETE, KILL, KILL_APP],
 };
 
 /// An event that affects a release's leader. If it kills redleader, it returns a time by which the process was dead.
 type Event = fn(&Mode, &mut Release<'_>, &str) -> Option<u64>;
 
 const RESIGN: &str = "resign";
+const DELETE: &str = "delete of the leader's pod";
+const KILL: &str = "kill -9 of redleader";
+const KILL_APP: &str = "kill -9 of the app";
+const EVICT: &str = "eviction of the leader";
+const ROLLOUT: &str = "rollout of a new image";
+const SCALE: &str = "scale 3 to 1 to 3";
 
 const EVENTS: [(&str, Event); 7] = [
     (RESIGN, resign),
-    ("delete of the leader's pod", delete),
-    ("kill -9 of redleader", |_, release, leader| Some(release.kill(leader, "redleader"))),
-    ("kill -9 of the app", kill_app),
-    ("eviction of the leader", evict),
-    ("rollout of a new image", roll_out),
-    ("scale 3 to 1 to 3", scale),
+    (DELETE, delete),
+    (KILL, |_, release, leader| Some(release.kill(leader, "redleader"))),
+    (KILL_APP, kill_app),
+    (EVICT, evict),
+    (ROLLOUT, roll_out),
+    (SCALE, scale),
 ];
 
 fn all_events(cluster: &Cluster, mode: &Mode) {
@@ -98,7 +116,8 @@ fn all_events(cluster: &Cluster, mode: &Mode) {
     release.install();
     release.settle(3);
     let mut problems = Vec::new();
-    for (event, inject) in EVENTS {
+    let left_out = "events-readiness, events-gate, events-wrap and events-lease with all seven events";
+    for (event, inject) in sample(left_out, EVENTS, |(event, _)| mode.events_in_ci.contains(event)) {
         let seen = one_event(mode, &mut release, &mut witness, inject);
         let (gap, overlap) = (Duration::from_millis(seen.new.gap()), seen.new.overlap());
         let names = seen.new.names().len();
@@ -119,11 +138,11 @@ fn all_events(cluster: &Cluster, mode: &Mode) {
 /// may include the TTL, a standby's next lock check and a process start. If new pods must start, the limit is a minute.
 fn max_gap(mode: &Mode, event: &str) -> Duration {
     Duration::from_secs(match event {
-        "kill -9 of redleader" if mode.name == LEASE.name => 25,
-        "kill -9 of redleader" => 15,
+        KILL if mode.name == LEASE.name => 25,
+        KILL => 15,
         // If the app is not back within 3 s, its replica hands over, with a delay of up to 3 s.
-        "kill -9 of the app" => 14,
-        "rollout of a new image" if ![LABEL.name, LEASE.name].contains(&mode.name) => 60,
+        KILL_APP => 14,
+        ROLLOUT if ![LABEL.name, LEASE.name].contains(&mode.name) => 60,
         _ => 8,
     })
 }
@@ -186,7 +205,7 @@ fn record(event: &'static str, mode: &Mode, seen: &Callers<CallLog>) {
     TABLE.lock().unwrap_or_else(PoisonError::into_inner).insert((event, mode.name), cells);
 }
 
-/// Prints the tables of docs/reference/performance.md once every mode has been through every event.
+/// Prints the tables of docs/reference/performance.md. Only SCALE=soak fills every cell.
 fn print_tables() {
     let table = TABLE.lock().unwrap_or_else(PoisonError::into_inner);
     let modes = [READINESS.name, LABEL.name, GATE.name, WRAP.name, LEASE.name];
@@ -326,9 +345,14 @@ fn node_lost(cluster: &Cluster) {
         setup.move_leader();
         setup
     };
-    let mut all = thread::scope(|scope| {
-        let all = [READINESS, LABEL, GATE, WRAP, LEASE].map(|mode| scope.spawn(move || prepare(mode)));
-        all.map(|setup| setup.join().expect("a release is installed"))
+    let modes = sample(
+        "events-node-lost in the modes readiness and gate, and with the wrapper",
+        [READINESS, LABEL, GATE, WRAP, LEASE],
+        |mode| [LABEL.name, LEASE.name].contains(&mode.name),
+    );
+    let mut all: Vec<_> = thread::scope(|scope| {
+        let threads: Vec<_> = modes.into_iter().map(|mode| scope.spawn(move || prepare(mode))).collect();
+        threads.into_iter().map(|setup| setup.join().expect("a release is installed")).collect()
     });
     let_time_pass("the cooldown after a resign ends", Duration::from_secs(10));
     let lost: Vec<Vec<String>> = all.iter().map(|setup| setup.pods_on(LOST)).collect();

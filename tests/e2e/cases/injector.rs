@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use self::installed::{INJECTOR, chart, clean, documented, injects, install, put};
 use crate::bench::{Bench, remove};
-use crate::case::{Case, Stage};
+use crate::case::{Case, Stage, reduced_in_ci};
 use crate::cases::{component, policies};
 use crate::cluster::{Cluster, cache, fails_with, feed, must_succeed};
 use crate::foreign::{APP, VALUES, created, helm, uninstall};
@@ -20,6 +20,7 @@ use crate::witness::Witness;
 use crate::workload::Workload;
 use test_support::Account;
 use test_support::wait::eventually;
+use test_support::{Scale, scale};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -115,7 +116,10 @@ fn limits(cluster: &Cluster) {
         changes::other_nodes(&workload);
         changes::uninstall_and_reinstall(&workload);
     });
-    changes::from_the_last_release(&workload);
+    reduced_in_ci("injector-limits with an upgrade from the last release");
+    if scale() == Scale::Soak {
+        changes::from_the_last_release(&workload);
+    }
     cluster.kubectl(&["delete", "-n", &release.name, "deployment/seven"]);
     workload.gone();
     witness.finish().assert_clean("sidecars of all these injectors by their logs");

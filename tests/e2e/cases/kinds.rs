@@ -20,7 +20,8 @@ pub const CASES: &[Case] = &[
         stateful_set,
         "an ordered StatefulSet with volumes has one leader through handover, crash, drain and rollout",
     ),
-    Case::new("kinds-daemonset", daemon_set, "a DaemonSet has one leader through handover, crash, drain and rollout"),
+    Case::new("kinds-daemonset", daemon_set, "a DaemonSet has one leader through handover, crash, drain and rollout")
+        .soak_only(),
     Case::new("kinds-jobs", jobs, "two concurrent Jobs of a CronJob work in turn and both finish, even if one crashes"),
 ];
 

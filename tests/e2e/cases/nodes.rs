@@ -19,7 +19,8 @@ pub const CASES: &[Case] = &[
         "redis-rollout",
         rolling_restart,
         "a rolling restart of the bundled Redis nodes costs no leadership, with a password that ends in a newline",
-    ),
+    )
+    .soak_only(),
 ];
 
 fn scale(release: &Release<'_>, count: u32) {

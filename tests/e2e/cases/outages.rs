@@ -26,17 +26,20 @@ pub const CASES: &[Case] = &[
         "outage-slow-api",
         slow,
         "a 4 s API latency costs no extend or leadership, and published state recovers within 10 s",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "outage-api-errors",
         faults,
         "20 TTLs of stalls, 429, 409, 500 and refused connections delay no extend; only the latest state is published",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "outage-dead-connection",
         dropped_connections,
         "silently dropped API connections are replaced, and the label is correct within 30 s",
-    ),
+    )
+    .soak_only(),
 ];
 
 /// A short TTL, and a node timeout that suits a busy host. The least delayed of the three Redis nodes is measured.

@@ -29,7 +29,8 @@ pub const CASES: &[Case] = &[
         "outage-shutdown",
         shutdown_while_partitioned,
         "a leader partitioned from the API server releases the lock promptly and exits within its limit",
-    ),
+    )
+    .soak_only(),
 ];
 
 /// Returns the duration of the partition.

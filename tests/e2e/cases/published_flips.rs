@@ -20,12 +20,12 @@ use test_support::wait::{boot_ms, eventually, let_time_pass};
 pub const CASES: &[Case] = &[Case::new(
     "concurrent-pod-writers",
     two_writers,
-    "a gate flips hundreds of times alongside another writer: no write is lost, Ready follows, Events are limited",
+    "a gate flips repeatedly alongside another writer: no write is lost, Ready follows, Events are limited",
 )];
 
 /// Returns the number of handovers. Each one flips the gates of both pods.
 fn handovers() -> usize {
-    scale().pick(120, 250)
+    scale().pick(40, 250)
 }
 
 /// The documented burst of Events per replica. After the burst, the limit is one per minute.

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::audit::{self, account_requests, as_text};
 use crate::bench::Bench;
-use crate::case::Case;
+use crate::case::{Case, sample};
 use crate::cluster::Cluster;
 use crate::pod::{self, name, redleader, report, signal};
 use crate::release::{LONG, PUBLISHED, Release, remaining_problems};
@@ -21,7 +21,7 @@ pub const CASES: &[Case] = &[
     Case::new(
         "rbac-minimal",
         minimal_permissions,
-        "for all 16 combinations of publishers, no request is denied and no permission is unused",
+        "for each combination of publishers, no request is denied and no permission is unused",
     ),
     Case::new(
         "api-requests",
@@ -35,8 +35,11 @@ type Permissions = BTreeSet<String>;
 
 fn minimal_permissions(cluster: &Cluster) {
     let bench = Bench::new(cluster, "k6", &[]);
-    let combinations: Vec<String> = (0..16).map(|bits| format!("c{bits}")).collect();
-    for (bits, combination) in combinations.iter().enumerate() {
+    // Each bit enables one publisher. SCALE=ci takes none, each one alone, and all.
+    let sets =
+        sample("rbac-minimal with two or three publishers", 0..16_u8, |bits| bits.count_ones() <= 1 || *bits == 15);
+    let combinations: Vec<String> = sets.iter().map(|bits| format!("c{bits}")).collect();
+    for (bits, combination) in sets.iter().zip(&combinations) {
         let lease = format!("publish.lease={combination}");
         let published = ["publish.label=true", "publish.condition=true", "publish.events=true", lease.as_str()];
         let chosen = published.into_iter().enumerate().filter(|(bit, _)| bits & (1 << bit) != 0);
@@ -56,7 +59,7 @@ fn minimal_permissions(cluster: &Cluster) {
         combinations.iter().flat_map(|account| wrong(&log, &rbac, account)).collect()
     });
     let rbac = Rbac::read(cluster);
-    for (bits, combination) in combinations.iter().enumerate() {
+    for (&bits, combination) in sets.iter().zip(&combinations) {
         let pods = bench.pods_of(combination);
         assert_eq!(have_token(&pods), bits != 0, "{combination}: only publishers get a token");
         assert_eq!(rbac.granted(combination).is_empty(), bits == 0, "{combination}: only publishers get a Role");
@@ -69,7 +72,10 @@ fn minimal_permissions(cluster: &Cluster) {
     assert!(faults.is_empty(), "{}", faults.join("\n"));
     figure(
         "RBAC permissions",
-        "16 combinations: nothing rejected, no unused permission, no Role and no token where nothing is published",
+        &format!(
+            "{} combinations: nothing rejected, no unused permission, and no token without a publisher",
+            sets.len()
+        ),
     );
     bench.remove();
 }
@@ -147,7 +153,7 @@ fn have_token(pods: &[Value]) -> bool {
 
 /// Returns the observation time for the steady state. A replica restarts the watch of its pod every 8 to 13 minutes.
 fn observation_time() -> Duration {
-    Duration::from_secs(scale().pick(60, 30 * 60))
+    Duration::from_secs(scale().pick(35, 30 * 60))
 }
 
 fn requests(cluster: &Cluster) {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::case::Case;
+use crate::case::{Case, sample};
 use crate::cluster::{Cluster, cache, package};
 use crate::pod::name;
 use crate::release::{chart, dry_run, render};
@@ -266,8 +266,11 @@ fn grace_period_covers_shutdown(cluster: &Cluster) {
     let (mut accepted, mut rejected) = (0, 0);
     let numbers = ["", "ttl=4s", "ttl=11s", "ttl=12s", "ttl=1m30s", "stopTimeout=1ms", "stopTimeout=13s"];
     let more = ["stopTimeout=15s", "stopTimeout=2m", "handoverDelay=20s", "nodeTimeout=1s", "nodeTimeout=1s,ttl=11s"];
-    for number in numbers.into_iter().chain(more) {
-        for app in [APP, WRAP] {
+    for (index, number) in numbers.into_iter().chain(more).enumerate() {
+        let app_in_ci = [APP, WRAP][index % 2];
+        for app in
+            sample("chart-sum with both a sidecar and the wrapper for each value", [APP, WRAP], |app| *app == app_in_ci)
+        {
             let words = ["r", "-s", "templates/deployment.yaml", "--set", "mode=label", "--set", app, "--set", number];
             let seconds = match termination_times(cluster, &words) {
                 Ok((needed, given)) => {

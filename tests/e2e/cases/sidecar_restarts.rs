@@ -27,7 +27,8 @@ pub const CASES: &[Case] = &[
         "restart-oom",
         |cluster| restarted(cluster, "restart-oom", LABEL.values, "OOMKilled", |_, pod| trigger_oom(pod)),
         "after an OOM kill of its sidecar the same pod leads again",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "restart-lease",
         |cluster| restarted(cluster, "restart-lease", LEASE.values, "Error", kill),

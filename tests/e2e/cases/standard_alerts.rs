@@ -32,7 +32,8 @@ pub const CASES: &[Case] = &[
         "standard-alerts-documented",
         only_the_leader_is_ready,
         "if only the leader is Ready, tools and alerts behave as documented, also with the documented workarounds",
-    ),
+    )
+    .soak_only(),
 ];
 
 /// The values that a new user sets.

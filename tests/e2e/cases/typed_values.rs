@@ -111,7 +111,7 @@ fn generated_files(cluster: &Cluster) {
     let mut checker = ValuesChecker::new(cluster, "typed-generated");
     let seeds: Vec<u64> = match setting("SEED") {
         Some(seeds) => seeds.split(',').map(|seed| seed.parse().expect("a number")).collect(),
-        None => (0..scale().pick(25, 2000)).collect(),
+        None => (0..scale().pick(12, 2000)).collect(),
     };
     let mut outcomes: BTreeMap<&str, u32> = BTreeMap::new();
     for seed in seeds {

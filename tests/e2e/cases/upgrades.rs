@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::case::Case;
+use crate::case::{Case, sample};
 use crate::cluster::{Cluster, HOST, IMAGE, fails_with, must_succeed, seconds_since};
 use crate::pod::{leading, leads, name, ready, redleader, report};
 use crate::release::{LONG, ONE_NODE, Release};
@@ -21,7 +21,8 @@ pub const CASES: &[Case] = &[
         "changing one Redis node while replicas run costs no leadership; changing more is rejected",
     ),
     Case::new("chart-wait", waits, "Helm's waits and rollout status return in exactly the documented modes"),
-    Case::new("chart-numbers", numbers, "pods start with large numbers from --set, --set-json or a values file"),
+    Case::new("chart-numbers", numbers, "pods start with large numbers from --set, --set-json or a values file")
+        .soak_only(),
 ];
 
 fn list_of_nodes(cluster: &Cluster) {
@@ -204,15 +205,18 @@ const SETUPS: [Setup; 8] = [
 ];
 
 fn waits(cluster: &Cluster) {
+    // One configuration for each outcome of the two waits.
+    let in_ci = ["k9-readiness", "k9-gated-r", "k9-label"];
+    let setups = sample("chart-wait in five more configurations", &SETUPS, |setup| in_ci.contains(&setup.name));
     thread::scope(|scope| {
-        for setup in &SETUPS {
+        for &setup in &setups {
             scope.spawn(move || {
                 if setup.ends { all_waits_return(cluster, setup) } else { some_waits_time_out(cluster, setup) }
             });
         }
     });
     let names =
-        |ends: bool| SETUPS.iter().filter(|setup| setup.ends == ends).map(|setup| setup.name).collect::<Vec<_>>();
+        |ends: bool| setups.iter().filter(|setup| setup.ends == ends).map(|setup| setup.name).collect::<Vec<_>>();
     figure("waits", &format!("all end: {:?}; --wait and rollout status never end: {:?}", names(true), names(false)));
 }
 

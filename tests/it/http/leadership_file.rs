@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use test_support::{
-    Process, Replica, ReplicaOptions, Servers, TempDir, assert_safe, binary, boot_ms, eventually, figure, run,
+    Process, Replica, ReplicaOptions, Servers, TempDir, assert_safe, binary, boot_ms, eventually, figure, run, scale,
     stays_true,
 };
 
@@ -45,6 +45,7 @@ fn a_reader_never_sees_an_incomplete_file() {
     let first = eventually("the file exists", SOON, || read(&path));
     assert_eq!((&first["lock"], &first["identity"]), (&Json::from("whole"), &Json::from("a")));
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o644);
+    let wanted = scale().pick(200, 1000);
     let mut versions = BTreeSet::new();
     let (mut reads, began) = (0_u64, boot_ms());
     let is_over = AtomicBool::new(false);
@@ -56,7 +57,7 @@ fn a_reader_never_sees_an_incomplete_file() {
                 eventually("it leads again", SOON, || (a.leads() || is_over.load(Ordering::SeqCst)).then_some(()));
             }
         });
-        while versions.len() < 1000 && boot_ms() < began + 90_000 {
+        while versions.len() < wanted && boot_ms() < began + 90_000 {
             let text = std::fs::read_to_string(&path).expect("the file is replaced atomically");
             let json: Json = serde_json::from_str(&text).unwrap_or_else(|error| panic!("torn: {error}: {text:?}"));
             assert!(text.ends_with("}\n") && json["schema"] == 1 && json["nodes"].as_array().unwrap().len() == 3);
@@ -70,7 +71,7 @@ fn a_reader_never_sees_an_incomplete_file() {
         "leadership file",
         &format!("{} versions in {reads} reads, none torn, in {} ms", versions.len(), boot_ms() - began),
     );
-    assert!(versions.len() >= 1000);
+    assert!(versions.len() >= wanted);
     let left = std::fs::read_dir(directory.path()).unwrap().count();
     assert!(left <= 2, "{left} files, expected the file and at most one temporary file");
     a.term();

@@ -13,7 +13,7 @@ const VALID_FOR: f64 = 7.2;
 const EXTEND_EVERY: f64 = 2.0;
 
 fn phases() -> u64 {
-    scale().pick(4, 120)
+    scale().pick(2, 120)
 }
 
 /// One leadership of the replica in a slot, in seconds since the beginning.

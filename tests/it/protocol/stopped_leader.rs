@@ -1,7 +1,7 @@
 //! A leader is stopped until after its deadline, and another replica leads in the meantime. When the old leader
 //! resumes, its very first response reports that it does not lead.
 
-use test_support::candidates::{Candidates, LOCK, PATIENCE, SETS};
+use test_support::candidates::{Candidates, LOCK, PATIENCE, sets};
 use test_support::locker::ms;
 use test_support::{
     Direction, Flavour, HttpConnection, MonitorLine, Proxy, Servers, Timers, assert_safe, eventually, stays_true,
@@ -12,7 +12,7 @@ const READYZ: &[u8] = b"GET /readyz HTTP/1.1\r\nHost: replica\r\n\r\n";
 
 #[test]
 fn a_stopped_leader_does_not_lead_when_it_continues() {
-    for (flavour, nodes) in SETS {
+    for &(flavour, nodes) in sets() {
         with_timers(|timers| stop_and_resume(timers, flavour, nodes));
     }
 }

@@ -7,10 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use super::database::{Database, SOON, Session, is_rejected, is_retryable};
-use test_support::{assert_safe, figure};
+use test_support::{assert_safe, figure, scale};
 
 const POOL: usize = 8;
-const CHANGES: u64 = 200;
 
 /// State that the connections share with the test.
 #[derive(Default)]
@@ -107,6 +106,7 @@ impl Pool {
 }
 
 fn change_leaders(database: &Database, level: &str) {
+    let changes: u64 = scale().pick(40, 200);
     let (mut observer, mut slow) = (database.connect(None), database.connect_at("READ COMMITTED"));
     for account in 0..POOL {
         observer.ok(&format!(
@@ -119,7 +119,7 @@ fn change_leaders(database: &Database, level: &str) {
     let [mut old, mut new] = [(); 2].map(|()| Pool::open(database, level, &shared));
     old.lead(1);
     old.wait_for(&Event::Started);
-    for token in 2..=CHANGES + 1 {
+    for token in 2..=changes + 1 {
         // One more transaction of the old leader stays open until the server reports that the new leader is waiting.
         slow.begin(level, token - 1).unwrap();
         shared.latest.store(token, SeqCst);
@@ -131,7 +131,7 @@ fn change_leaders(database: &Database, level: &str) {
         old.wait_for(&Event::Rejected);
         std::mem::swap(&mut old, &mut new);
     }
-    slow.pass(level, CHANGES + 2).unwrap();
+    slow.pass(level, changes + 2).unwrap();
     old.wait_for(&Event::Rejected);
 
     let mut sum = |query: &str| -> u64 {
@@ -144,7 +144,7 @@ fn change_leaders(database: &Database, level: &str) {
     assert_safe!(duplicates == 0, "{level}: {duplicates} jobs were inserted twice");
     figure(
         &format!("the fence under load, {}, {level}", database.name()),
-        &format!("{CHANGES} changes of leader, {commits} commits, {retries} retries; no lost update or duplicate"),
+        &format!("{changes} changes of leader, {commits} commits, {retries} retries; no lost update or duplicate"),
     );
 }
 
@@ -155,11 +155,11 @@ fn loses_no_update(database: &Database) {
 }
 
 #[test]
-fn postgresql_loses_no_update_in_200_changes_of_leader() {
+fn postgresql_loses_no_update_while_the_leader_changes() {
     loses_no_update(&Database::postgresql());
 }
 
 #[test]
-fn mariadb_loses_no_update_in_200_changes_of_leader() {
+fn mariadb_loses_no_update_while_the_leader_changes() {
     loses_no_update(&Database::mariadb());
 }
