@@ -5,7 +5,7 @@ use std::process::Command;
 use crate::numbers::{short, table};
 use crate::page::{Text, output_of};
 use crate::process::busy_ms;
-use crate::wrk::{SECONDS, load, pin, two_cpus};
+use crate::wrk::{Reuse, SECONDS, load, pin, two_cpus};
 use test_support::{
     Flavour, Port, Process, Replica, ReplicaOptions, SOON, Servers, TempDir, eventually, get, percentile, scale,
     setting,
@@ -14,7 +14,7 @@ use test_support::{
 const CONNECTIONS: u32 = 32;
 const BODY: &str = "Hello, world!";
 /// The names of the compared paths from the client to the app.
-const PATHS: [&str; 3] = ["`http`, leader", "`http`, standby", "`tcp`, leader"];
+const PATHS: [&str; 4] = ["`http`, leader", "`http`, leader, no keep-alive", "`http`, standby", "`tcp`, leader"];
 
 /// An HAProxy process with one thread.
 struct Haproxy {
@@ -74,6 +74,7 @@ fn wait_for_app(port: &Port) {
 struct Contender {
     address: String,
     pids: Vec<u32>,
+    reuse: Reuse,
     runs: Vec<Run>,
 }
 
@@ -87,18 +88,22 @@ struct Run {
 
 impl Contender {
     fn new(port: &Port, pids: &[u32]) -> Self {
-        Self { address: port.address(), pids: pids.to_vec(), runs: Vec::new() }
+        Self { address: port.address(), pids: pids.to_vec(), reuse: Reuse::KeepAlive, runs: Vec::new() }
+    }
+
+    fn without_keep_alive(self) -> Self {
+        Self { reuse: Reuse::Never, ..self }
     }
 
     /// Adds one run. `direct_us` is the latency without a proxy, which is subtracted.
     fn take_turn(&mut self, [app_cpu, proxy_cpu]: [u32; 2], direct_us: f64) {
         let busy_us = || self.pids.iter().map(|pid| busy_ms(*pid)).sum::<u64>() as f64 * 1000.0;
         let before = busy_us();
-        let full = load(&self.address, CONNECTIONS, app_cpu);
+        let full = load(&self.address, CONNECTIONS, self.reuse, app_cpu);
         let spent_us = busy_us() - before;
         // On the app's CPU, only proxied requests would wake another CPU. That cost is the same for every proxy, and
         // would pull the ratio towards 1.
-        let single = load(&self.address, 1, proxy_cpu);
+        let single = load(&self.address, 1, self.reuse, proxy_cpu);
         self.runs.push(Run {
             per_second: full.requests * 1e6 / full.duration_us,
             cpu_us: spent_us / full.requests,
@@ -136,6 +141,7 @@ pub fn measure() -> Text {
     let mut direct = Contender::new(&app.port, &[]);
     let mut pairs = [
         [ours(&leader.http, &[&leader]), theirs(&[&http])],
+        [ours(&leader.http, &[&leader]), theirs(&[&http])].map(Contender::without_keep_alive),
         [ours(&standby.http, &[&standby, &leader]), theirs(&[&first_hop, &http])],
         [ours(&leader.tcp, &[&leader]), theirs(&[&tcp])],
     ];
@@ -199,6 +205,7 @@ Each figure is the median of {runs} alternating runs of {SECONDS} s, in which no
 
 - HAProxy has `nbthread 1`, timeouts and otherwise default settings.
   In `mode http`, it also has `option forwardfor` and sets a token header.
+- With *no keep-alive*, wrk sends `Connection: close` and opens a new connection for each request.
 - A *standby* forwards each request to the leader on a new connection, and then closes the client's connection.
   It is compared with a chain of two HAProxy processes, of which the first has `option httpclose`.
   The figures include both hops.
@@ -216,7 +223,7 @@ A proxy that uses much less than one core is limited by wrk and the app.
 
 The table shows the p50 latency in µs with one connection, minus the latency without a proxy ({direct_us:.0} µs).
 wrk shares the proxies' core, so a request crosses between the cores equally often with and without a proxy.
-The client's TCP handshake is not included.
+The client's TCP handshake is not included, and the latency without a proxy is measured with keep-alive.
 
 {latency}
 ### CPU time per request

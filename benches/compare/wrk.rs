@@ -17,6 +17,14 @@ function done(summary, latency)
 end
 "#;
 
+/// The way in which wrk uses its connections.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Reuse {
+    KeepAlive,
+    /// Each request has `Connection: close`, and the next one opens a new connection.
+    Never,
+}
+
 /// The result of one run.
 pub struct Load {
     pub requests: f64,
@@ -25,11 +33,14 @@ pub struct Load {
 }
 
 /// Runs wrk on one CPU. Panics if a request fails, because a quick error would count as throughput.
-pub fn load(address: &str, connections: u32, cpu: u32) -> Load {
+pub fn load(address: &str, connections: u32, reuse: Reuse, cpu: u32) -> Load {
     let directory = TempDir::new();
     let mut command = Command::new("taskset");
     command.args(["--cpu-list", &cpu.to_string(), "wrk", "--threads", "1", "--connections", &connections.to_string()]);
     command.args(["--duration", &SECONDS.to_string(), "--script"]).arg(directory.write("report.lua", REPORT));
+    if reuse == Reuse::Never {
+        command.args(["--header", "Connection: close"]);
+    }
     command.arg(format!("http://{address}/"));
     let output = run("wrk", command, Duration::from_secs(SECONDS) + SOON);
     let result = output.stdout.lines().find_map(|line| line.strip_prefix("result")).unwrap_or_default();
