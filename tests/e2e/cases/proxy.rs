@@ -7,30 +7,30 @@ mod switch;
 
 use crate::case::{Case, Stage};
 use crate::release::ONE_NODE;
-use handovers::{LEASE, REDIS, all_events};
+use handovers::{LEASE, REDIS, on_a_backend};
 use servers::Server::{Go, NodeJs};
 
 pub const CASES: &[Case] = &[
     Case::new(
         "proxy-redis-go",
-        |cluster| all_events(cluster, REDIS, Go),
-        "no request to a Go server fails, runs twice or overlaps in any voluntary handover on Redis nodes",
+        |cluster| on_a_backend(cluster, REDIS, Go),
+        "no request to a Go server fails, runs twice or overlaps in a voluntary handover on Redis nodes",
     ),
     Case::new(
         "proxy-lease-nodejs",
-        |cluster| all_events(cluster, LEASE, NodeJs),
-        "no request to a Node.js server fails, runs twice or overlaps in any voluntary handover on a Lease",
+        |cluster| on_a_backend(cluster, LEASE, NodeJs),
+        "no request to a Node.js server fails, runs twice or overlaps in a voluntary handover on a Lease",
     ),
     Case::new(
         "proxy-redis-nodejs",
-        |cluster| all_events(cluster, REDIS, NodeJs),
-        "no request to a Node.js server fails, runs twice or overlaps in any voluntary handover on Redis nodes",
+        |cluster| on_a_backend(cluster, REDIS, NodeJs),
+        "no request to a Node.js server fails, runs twice or overlaps in a voluntary handover on Redis nodes",
     )
     .soak_only(),
     Case::new(
         "proxy-lease-go",
-        |cluster| all_events(cluster, LEASE, Go),
-        "no request to a Go server fails, runs twice or overlaps in any voluntary handover on a Lease",
+        |cluster| on_a_backend(cluster, LEASE, Go),
+        "no request to a Go server fails, runs twice or overlaps in a voluntary handover on a Lease",
     )
     .soak_only(),
     Case::new(

@@ -13,6 +13,7 @@ use crate::release::{LONG, ONE_NODE, Release};
 use crate::witness::Witness;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::{Scale, scale};
 
 /// A backend's name, and the value that selects it.
 pub type Backend = (&'static str, &'static str);
@@ -33,21 +34,33 @@ pub const ROLLOUT: Event = ("rollout", |release, _| upgrade(release, &format!("p
 pub const ROLLBACK: Event = ("helm rollback", roll_back);
 const SCALE_DOWN: Event = ("scale-down that removes the leader", scale_down);
 
-pub fn all_events(cluster: &Cluster, (backend, value): Backend, server: Server) {
+/// Runs every event with SCALE=soak. Otherwise the two backends share the events, and the rollout stands for the
+/// rollback.
+pub fn on_a_backend(cluster: &Cluster, (backend, value): Backend, server: Server) {
     let release = server.release(cluster, &format!("proxy-{backend}-{}", server.name()), &[PROXY, PORT, value]);
-    check(release, "redleader", &[RESIGN, DELETE, EVICT, ROLLOUT, ROLLBACK, SCALE_DOWN], 0);
+    let events: &[Event] = match scale() {
+        Scale::Soak => &[RESIGN, DELETE, EVICT, ROLLOUT, ROLLBACK, SCALE_DOWN],
+        Scale::Ci if backend == REDIS.0 => &[RESIGN, EVICT, SCALE_DOWN],
+        Scale::Ci => &[DELETE, ROLLOUT],
+    };
+    check(release, "redleader", events, 0);
 }
 
 pub fn wrapped(cluster: &Cluster) {
     let release = Server::NodeJs.release(cluster, "proxy-wrap", &[PROXY, PORT, ONE_NODE, "wrap.enabled=true"]);
-    check(release, "app", &[RESIGN, DELETE], 0);
+    check(release, "app", resign_and_delete(), 0);
 }
 
 /// The proxy cannot see requests on a `tcp` port, so a caller may send one on a connection that is being closed.
 /// That happens at the step-down, and again when a terminating pod closes the connections that it forwards.
 pub fn tcp(cluster: &Cluster) {
     let values = [PROXY, ONE_NODE, "app.ports[0].name=data,app.ports[0].port=8080,app.ports[0].proxy=tcp"];
-    check(Server::Go.release(cluster, "proxy-tcp", &values), "redleader", &[RESIGN, DELETE], 2 * CALLERS);
+    check(Server::Go.release(cluster, "proxy-tcp", &values), "redleader", resign_and_delete(), 2 * CALLERS);
+}
+
+/// Leaves the resignation to SCALE=soak, because a deletion begins with the same step-down.
+fn resign_and_delete() -> &'static [Event] {
+    scale().pick(&[DELETE], &[RESIGN, DELETE])
 }
 
 /// Installs a release whose redleader runs in `container`, and takes it through the events.

@@ -1,4 +1,5 @@
-//! Turns the proxy on and off under load by the guide's steps, and compares the cost with rollouts without it.
+//! Turns the proxy on and off under load by the guide's steps. SCALE=soak also compares the cost with rollouts
+//! without the proxy.
 
 use std::process::Command;
 use std::time::Duration;
@@ -36,23 +37,31 @@ pub fn on_and_off(cluster: &Cluster, (backend, value): Backend, server: Server) 
     let control = measure(&mut release, &RESIGN);
     assert!(control.overlapping > 0 && control.failed() > 0, "{control}");
 
-    // One sample on a host that runs other cases can differ from the next by more than the median of several.
-    let (rounds, tolerance, switches): (usize, f64, &[Event]) = match scale() {
-        Scale::Ci => (1, 3.0, &[ON, OFF]),
-        Scale::Soak => (9, 1.0, &[ON, OFF, BACK_ON, BACK_OFF]),
-    };
-    let (mut rollouts, mut failed) = (Vec::new(), vec![Vec::new(); switches.len()]);
-    for _ in 0..rounds {
-        if scale() == Scale::Soak {
-            measure(&mut release, &DELETE);
+    match scale() {
+        Scale::Ci => {
+            check_switch(&mut release, &ON);
+            check_switch(&mut release, &OFF);
         }
-        rollouts.push(measure(&mut release, &ROLLOUT).failed() as f64);
-        for (counts, event) in failed.iter_mut().zip(switches) {
-            counts.push(check_switch(&mut release, event).failed() as f64);
-        }
+        Scale::Soak => compare_with_rollouts(&mut release),
     }
     release.uninstall();
     witness.finish().assert_clean("turning the proxy on and off, by the logs");
+}
+
+/// Asserts that a switch fails no more requests than a rollout without the proxy. It compares medians, because single
+/// samples vary widely on a host that runs other cases.
+fn compare_with_rollouts(release: &mut Release<'_>) {
+    const ROUNDS: usize = 9;
+    let switches = [ON, OFF, BACK_ON, BACK_OFF];
+    let mut rollouts = Vec::new();
+    let mut failed = vec![Vec::new(); switches.len()];
+    for _ in 0..ROUNDS {
+        measure(release, &DELETE);
+        rollouts.push(measure(release, &ROLLOUT).failed() as f64);
+        for (counts, event) in failed.iter_mut().zip(&switches) {
+            counts.push(check_switch(release, event).failed() as f64);
+        }
+    }
 
     let margin = CALLERS * usize::try_from(PROBE_PERIOD.as_millis() / INTERVAL.as_millis()).expect("a small number");
     let rollout = percentile(&rollouts, 50).expect("at least one round");
@@ -60,7 +69,7 @@ pub fn on_and_off(cluster: &Cluster, (backend, value): Backend, server: Server) 
         let cost = percentile(&counts, 50).expect("at least one round");
         let comparison = format!("a median of {cost} requests failed, and {rollout} in a rollout without the proxy");
         figure(&format!("{} x {event}", release.name), &comparison);
-        assert!(cost <= tolerance * (rollout + margin as f64), "{event}: {comparison}");
+        assert!(cost <= rollout + margin as f64, "{event}: {comparison}");
     }
 }
 
