@@ -1,13 +1,15 @@
 //! The clients in `tests/apps` for continuous load, and single requests that a test controls.
 
 use std::collections::BTreeMap;
+use std::net::TcpStream;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use test_support::{HttpConnection, Process, Response, eventually};
+use test_support::{HttpConnection, Process, Response, SOON, eventually};
 
-use crate::journal::{Execution, wait_for_end, wait_for_start, wall_micros};
-use crate::pod::Pod;
-use crate::programs::program;
+use super::journal::{Execution, wait_for_end, wait_for_start, wall_micros};
+use super::pod::Pod;
+use super::programs::program;
 
 /// Longer than the clients' own timeout, so that a request that hangs is reported as failed.
 const TIMEOUT: Duration = Duration::from_secs(45);
@@ -104,7 +106,7 @@ impl Post {
     }
 
     fn head(mut connection: HttpConnection, ms: u64, size: usize) -> Self {
-        let id = format!("test-{}", wall_micros());
+        let id = new_id();
         let head = format!("POST /?ms={ms}&id={id} HTTP/1.1\r\nHost: app\r\nContent-Length: {size}\r\n\r\n");
         connection.send(head.as_bytes()).unwrap();
         Self { id, size, connection }
@@ -132,6 +134,12 @@ impl Post {
     }
 }
 
+/// Returns a unique ID for a request that is about to be sent. Like those of the clients, it ends with the time.
+pub fn new_id() -> String {
+    static COUNT: AtomicU64 = AtomicU64::new(0);
+    format!("test-{}-{}", COUNT.fetch_add(1, Ordering::Relaxed), wall_micros())
+}
+
 pub fn connect(pod: &Pod) -> HttpConnection {
     eventually("the proxy listens", TIMEOUT, || HttpConnection::connect(&pod.address(), TIMEOUT).ok())
 }
@@ -141,4 +149,17 @@ pub fn kept_connection(leader: &Pod) -> HttpConnection {
     let mut post = Post::send(leader);
     post.assert_served_by(leader);
     post.into_connection()
+}
+
+/// Connects to a pod's proxy port, for a test that needs the socket itself.
+pub fn open_socket(pod: &Pod) -> TcpStream {
+    let socket = eventually("the proxy listens", TIMEOUT, || TcpStream::connect(pod.address()).ok());
+    socket.set_read_timeout(Some(SOON)).unwrap();
+    socket
+}
+
+/// Closes a connection with a reset.
+pub fn reset(socket: TcpStream) {
+    rustix::net::sockopt::set_socket_linger(&socket, Some(Duration::ZERO)).unwrap();
+    drop(socket);
 }

@@ -10,6 +10,7 @@ use test_support::{Mode, Proxy, SOON, Scale, Server, Servers, assert_safe, event
 
 use crate::callers::{Load, Outcome, Post, kept_connection};
 use crate::journal::Journal;
+use crate::nodes::start_nodes;
 use crate::pod::{Pod, Template};
 use crate::service::{LAG, Service};
 
@@ -26,7 +27,7 @@ struct World {
 
 impl World {
     fn start(template: Template) -> Self {
-        let nodes = Servers::start(3);
+        let nodes = start_nodes();
         let (paths, urls) = Proxy::before(&nodes);
         let leader = template.start("a", &urls);
         leader.sidecar.wait_elected(1, SOON);

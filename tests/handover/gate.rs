@@ -7,7 +7,7 @@ use test_support::wait::within;
 use test_support::{Process, SOON, assert_safe, boot_ms, eventually};
 
 use crate::callers::{Post, connect, kept_connection};
-use crate::journal::{Journal, wait_for_end, wait_for_start, wall_of};
+use crate::journal::{Journal, wait_for_start};
 use crate::pod::{NODE_JS, Template};
 
 #[test]
@@ -35,35 +35,17 @@ fn the_release_waits_for_local_and_forwarded_requests() {
 
 #[test]
 #[ignore = "needs Node.js: make test"]
-fn a_request_counts_after_its_client_has_gone() {
-    for is_forwarded in [false, true] {
-        let (_nodes, [a, b]) = Template { app: NODE_JS, ..Template::DEFAULT }.pair();
-        let abandoned = Post::send_on(connect(if is_forwarded { &b } else { &a }), 2000, 10);
-        let id = wait_for_start(&a, &abandoned.id).id;
-        drop(abandoned);
-        a.resign();
-        Post::send(&b).assert_served_by(&b);
-        let ended = wait_for_end(&a, &id).end;
-        Journal::check_no_overlap([&a, &b]);
-        assert!(wall_of(a.sidecar.logged("stepping down")[0].at()) < ended, "the step-down came too late for the test");
-    }
-}
-
-#[test]
-#[ignore = "needs Node.js: make test"]
 fn a_stream_stays_open_while_the_app_owes_an_answer() {
-    let (_nodes, [a, b]) = Template { app: NODE_JS, protocol: Some("tcp"), ..Template::DEFAULT }.pair();
+    let (_nodes, [a, b]) = Template { app: NODE_JS, protocol: Some("tcp"), ..Template::LONG_TTL }.pair();
     let mut idle = kept_connection(&a);
-    let mut owed = Post::begin(&a, &a, 200);
+    let mut owed = Post::send_on(connect(&a), 600, 10);
+    wait_for_start(&a, &owed.id);
     a.resign();
     let mut next = Post::send(&b);
-    owed.send_body();
     owed.assert_served_by(&a);
     next.assert_served_by(&b);
     assert!(idle.get("/").is_err(), "a connection to the former leader's app is still open");
-    // A `tcp` port sets no token, so only the times can show an overlap.
-    let journal = Journal::read([&a, &b]);
-    assert_safe!(journal.overlapping().is_empty(), "{:?}", journal.overlapping());
+    Journal::check_streams([&a, &b]);
 }
 
 #[test]

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use test_support::{
-    Checker, Released, Replica, ReplicaOptions, SOON, Server, Servers, assert_safe, boot_ms, eventually, figure,
-    stays_true,
+    Checker, Released, Replica, ReplicaOptions, SOON, Server, assert_safe, boot_ms, eventually, figure, stays_true,
 };
 
 use crate::callers::{Post, connect, kept_connection};
 use crate::journal::Journal;
-use crate::pod::{Template, lock};
+use crate::nodes::{lock, start_nodes};
+use crate::pod::Template;
 
 #[test]
 #[ignore = "needs Go: make test"]
@@ -75,10 +75,14 @@ fn a_held_request_is_dropped_when_its_client_leaves() {
         nodes.iter().for_each(Server::stop);
         pods[0].sidecar.wait_for_message("stepped down", 1, SOON);
         for pod in &pods {
-            // An unread body hides the end of the connection from a proxy that only reads.
-            let posts = [0, 10, 50_000].map(|size| Post::send_on(connect(pod), 0, size));
+            let connections = [0, 10, 50_000].map(|size| match protocol {
+                // An unread body hides the end of the connection from a proxy that only reads.
+                "http" => Post::send_on(connect(pod), 0, size).into_connection(),
+                // A `tcp` connection with unread data is delivered, although its client has closed it.
+                _ => connect(pod),
+            });
             pod.wait_until_held(3);
-            drop(posts);
+            drop(connections);
         }
         let mut patient = Post::send(&pods[0]);
         nodes.iter().for_each(Server::cont);
@@ -135,7 +139,7 @@ fn resign_to_moves_the_requests_to_the_named_replica() {
 #[test]
 #[ignore = "needs Go and an earlier release: make test"]
 fn a_release_without_the_proxy_shares_an_election_with_it() {
-    let (nodes, template) = (Servers::start(3), Template::DEFAULT);
+    let (nodes, template) = (start_nodes(), Template::DEFAULT);
     let binary = Released::newest_without("proxy").binary().expect("the release is not built: use make test");
     let options = ReplicaOptions::new(&lock(), "old", &nodes.urls()).binary(binary);
     let options = options.args(["--ttl", &format!("{}ms", template.ttl), "--node-timeout", "200ms"]);

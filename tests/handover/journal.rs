@@ -3,12 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use test_support::{Checker, Line, Process, Replica, SOON, assert_safe, boot_micros, eventually};
+use test_support::{Checker, Line, LogLine, Process, Replica, SOON, assert_safe, boot_micros, eventually, violation};
 
-use crate::pod::Pod;
+use super::pod::Pod;
 
-/// The time after a step-down at which the proxy closes a stream, in milliseconds.
-const STREAM_LIMIT: u64 = 1000;
+/// The time for which the leader keeps the lock after it has passed on a client's last byte of a stream, in
+/// milliseconds. No test has a shorter `--stop-timeout`.
+pub const STREAM_LIMIT: u64 = 1000;
+/// The error of comparing a replica's time with an app's, in microseconds. Both may be rounded to milliseconds.
+const ROUNDING: u64 = 3000;
+
+/// The proxy's view of the requests in a journal, which determines how long a release waits for them.
+#[derive(Clone, Copy)]
+enum Traffic {
+    Requests,
+    Streams,
+}
 
 /// Returns the microseconds on the wall clock, which is the only clock that all languages in `tests/apps` share.
 #[expect(clippy::disallowed_methods, reason = "the apps log this clock")]
@@ -27,7 +37,7 @@ pub fn wall_of(boot_ms: u64) -> u64 {
 pub struct Execution {
     pub id: String,
     pub pod: String,
-    /// The header `Redleader-Token`, or 0.
+    /// The header `Redleader-Token`, or 0. For streams, [`Journal::check_streams`] fills it in.
     pub token: u64,
     pub sent: u64,
     pub start: u64,
@@ -85,9 +95,44 @@ impl Journal {
     #[track_caller]
     pub fn check<'a>(pods: impl IntoIterator<Item = &'a Pod> + Clone) -> Self {
         let journal = Self::read(pods.clone());
+        assert_safe!(journal.duplicated().is_empty(), "executed twice: {:?}", journal.duplicated());
+        journal.check_exclusion(pods, Traffic::Requests);
+        journal
+    }
+
+    /// Like [`Self::check_no_overlap`], for requests on a `tcp` port or with an event stream.
+    ///
+    /// A stall can make such a request outlast [`STREAM_LIMIT`]. It may then overlap, and a client whose connection was
+    /// closed may send it again. That fails the test, but only an overlap within the limit is a safety violation.
+    #[track_caller]
+    pub fn check_streams<'a>(pods: impl IntoIterator<Item = &'a Pod> + Clone) -> Self {
+        let mut journal = Self::read(pods.clone());
+        pods.clone().into_iter().for_each(|pod| journal.infer_tokens(&pod.sidecar));
+        journal.check_exclusion(pods, Traffic::Streams);
+        assert!(journal.overlapping().is_empty(), "overlaps after the limit: {:?}", journal.overlapping());
+        assert!(journal.duplicated().is_empty(), "executed twice: {:?}", journal.duplicated());
+        journal
+    }
+
+    /// Assigns each execution without a token to the replica's latest leadership, because a `tcp` port sets no header.
+    #[track_caller]
+    fn infer_tokens(&mut self, sidecar: &Replica) {
+        // The log can lag behind the app's, and a missing election would assign an execution to an earlier leadership.
+        let elections = sidecar.metric("transitions_total", &[("event", "elected")]);
+        let terms = eventually("the replica logs its elections", SOON, || {
+            Some(sidecar.track().terms).filter(|terms| terms.len() as f64 >= elections)
+        });
+        for own in self.0.iter_mut().filter(|own| own.token == 0 && own.pod == sidecar.identity()) {
+            let term = terms.iter().rfind(|term| wall_of(term.start) <= own.start + ROUNDING);
+            own.token = term.unwrap_or_else(|| violation(&format!("admitted before any election: {own:?}"))).token;
+        }
+    }
+
+    #[track_caller]
+    fn check_exclusion<'a>(&self, pods: impl IntoIterator<Item = &'a Pod> + Clone, traffic: Traffic) {
         let sidecars = |pod: &'a Pod| pod.former_sidecars.iter().chain([&pod.sidecar]);
         for pod in pods.clone() {
-            let own = journal.0.iter().filter(|execution| execution.pod == pod.sidecar.identity());
+            let own = self.0.iter().filter(|execution| execution.pod == pod.sidecar.identity());
             let tokens: BTreeSet<_> = own.map(|execution| execution.token).collect();
             eventually(&format!("{} logs an election for each of {tokens:?}", pod.sidecar.identity()), SOON, || {
                 let elected = sidecars(pod).flat_map(|sidecar| sidecar.track().terms).map(|term| term.token);
@@ -95,11 +140,9 @@ impl Journal {
             });
         }
         Checker::check_replicas(pods.clone().into_iter().flat_map(sidecars));
-        assert_safe!(journal.duplicated().is_empty(), "executed twice: {:?}", journal.duplicated());
         for pod in pods {
-            sidecars(pod).for_each(|sidecar| journal.check_leaderships(sidecar, pod.template.grace));
+            sidecars(pod).for_each(|sidecar| self.check_leaderships(sidecar, pod.template.grace, traffic));
         }
-        journal
     }
 
     /// Like [`Self::check`], for a test without faults, in which long requests do not overlap either.
@@ -112,20 +155,19 @@ impl Journal {
 
     /// Measures from the time of sending, because a stall can delay a request between its admission and the app.
     #[track_caller]
-    fn check_leaderships(&self, sidecar: &Replica, grace: u64) {
+    fn check_leaderships(&self, sidecar: &Replica, grace: u64, traffic: Traffic) {
         let step_downs = sidecar.logged("stepping down");
         for term in sidecar.track().terms {
             let ended = term.end.map_or(u64::MAX, wall_of);
             let next = self.0.iter().find(|next| next.token > term.token && next.pod != sidecar.identity());
-            // Until this time, only a release can let another replica lead, and the release waits for all requests.
             let step_down = step_downs.iter().find(|line| line.number("token") == Some(term.token));
-            let protected = step_down.map(|line| line.at() + line.number("valid_for_ms").unwrap().min(STREAM_LIMIT));
             for own in self.0.iter().filter(|execution| execution.token == term.token) {
                 assert_safe!(own.sent <= ended, "admitted after its leadership ended at {ended}: {own:?}");
                 let Some(next) = next.filter(|next| next.start < own.end) else { continue };
                 let is_short = own.end.saturating_sub(own.sent) < grace * 1000;
                 assert_safe!(!is_short, "shorter than the grace, {own:?} overlaps {next:?}");
-                let is_early = own.start <= next.start && protected.is_some_and(|until| next.start < wall_of(until));
+                let protected = step_down.map(|step_down| protected_until(own, step_down, traffic));
+                let is_early = own.start <= next.start && protected.is_some_and(|until| next.start < until);
                 assert_safe!(!is_early, "the release did not wait for {own:?}, which overlaps {next:?}");
             }
         }
@@ -153,4 +195,16 @@ impl Journal {
     pub fn contains(&self, id: &str) -> bool {
         self.0.iter().any(|execution| execution.id == id)
     }
+}
+
+/// Returns the time until which no successor may begin while this request runs, even on a stalled host. Before the
+/// deadline, only a release can let another replica lead.
+fn protected_until(execution: &Execution, step_down: &LogLine, traffic: Traffic) -> u64 {
+    let deadline = wall_of(step_down.at() + step_down.number("valid_for_ms").unwrap());
+    let earliest_release = match traffic {
+        Traffic::Requests => wall_of(step_down.at() + STREAM_LIMIT),
+        // The proxy cannot have passed on the last byte before the client sent the first.
+        Traffic::Streams => execution.sent + STREAM_LIMIT * 1000 - ROUNDING,
+    };
+    deadline.min(earliest_release)
 }

@@ -1,5 +1,7 @@
 //! Tests of the proxy while the leader changes, with the real binary, real Redis nodes, and the ordinary servers and
 //! clients in `tests/apps`.
+//!
+//! `tests/e2e/cases/proxy/upgrade.rs` runs `rollout` on a Lease. That module and its imports therefore use `super`.
 
 #![allow(
     unreachable_pub,
@@ -8,14 +10,23 @@
     reason = "a test may panic and print, and nothing here is anyone's API"
 )]
 
+mod abandoned;
 mod callers;
+mod curl;
 mod faults;
 mod gate;
 mod holding;
 mod journal;
+mod nodes;
 mod pod;
 mod programs;
 mod repeated;
+mod resends;
+mod resets;
+mod reused_address;
+mod rollout;
 mod service;
+mod streams;
 mod termination;
+mod upgrade;
 mod wrapper;

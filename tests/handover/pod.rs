@@ -1,27 +1,42 @@
 //! An app and its sidecar, as in a pod.
 
 use std::net::TcpStream;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::Signal;
-use test_support::{HttpConnection, Port, Process, Replica, ReplicaOptions, SOON, Servers, eventually};
+use test_support::{
+    Certificates, HttpConnection, LogLine, Port, Process, Replica, ReplicaOptions, SOON, Servers, eventually, setting,
+};
 
-use crate::programs::program;
+use super::nodes::{lock, start_nodes};
+use super::programs::program;
 
 pub const GO: &str = "server.go";
 /// Node.js drops a half-closed connection and works on, which shows mistakes that Go hides.
 pub const NODE_JS: &str = "server.mjs";
 
-/// Returns a lock name for this test process, because replicas with one lock and identity share an instance lock.
-pub fn lock() -> String {
-    format!("job-{}", std::process::id())
+/// Returns the binary of the newest release.
+pub fn last_release() -> PathBuf {
+    setting("REDLEADER_LAST_BIN").expect("REDLEADER_LAST_BIN is unset: use make test").into()
+}
+
+/// The protocol that the app speaks. Only [`NODE_JS`] supports all of them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Transport {
+    Http1,
+    /// HTTP/1.1 over TLS 1.3.
+    Tls,
+    /// HTTP/2 without TLS.
+    Http2,
 }
 
 /// The settings that the pods of a test share.
 #[derive(Clone, Copy)]
 pub struct Template {
     pub app: &'static str,
+    pub transport: Transport,
     /// The protocol of `--proxy`, or `None` for a sidecar without the proxy.
     pub protocol: Option<&'static str>,
     pub ttl: u64,
@@ -30,54 +45,103 @@ pub struct Template {
 }
 
 impl Template {
-    pub const DEFAULT: Self = Self { app: GO, protocol: Some("http"), ttl: 2000, grace: 500, args: &[] };
+    pub const DEFAULT: Self =
+        Self { app: GO, transport: Transport::Http1, protocol: Some("http"), ttl: 2000, grace: 500, args: &[] };
+    /// A TTL that outlasts the stalls of a busy host, for tests that wait for no expiry.
+    pub const LONG_TTL: Self = Self { ttl: 8000, ..Self::DEFAULT };
 
     /// Starts three Redis nodes, the leader `a` and the standby `b`.
     pub fn pair(self) -> (Servers, [Pod; 2]) {
-        let nodes = Servers::start(3);
-        let leader = self.start("a", &nodes.urls());
+        self.pair_of(Self::start)
+    }
+
+    /// Like [`Self::pair`], with another function that starts a pod.
+    pub fn pair_of(self, start: fn(Self, &str, &[String]) -> Pod) -> (Servers, [Pod; 2]) {
+        let nodes = start_nodes();
+        let leader = start(self, "a", &nodes.urls());
         leader.sidecar.wait_elected(1, SOON);
-        let standby = self.start("b", &nodes.urls());
+        let standby = start(self, "b", &nodes.urls());
         standby.wait_for_holder(&leader);
         (nodes, [leader, standby])
     }
 
+    /// Returns the options for a replica on these Redis nodes, without the proxy.
+    pub fn replica(self, identity: &str, nodes: &[String]) -> ReplicaOptions {
+        let node_timeout = format!("{}ms", (self.ttl / 10).min(400));
+        ReplicaOptions::new(&lock(), identity, nodes).args(["--node-timeout", &node_timeout])
+    }
+
     /// Starts the app, and then its sidecar.
     pub fn start(self, identity: &str, nodes: &[String]) -> Pod {
-        let (options, ports) = self.options(identity, nodes);
-        let apps = vec![start_app(self.app, &ports.app)];
-        Pod { sidecar: options.clone().start(), former_sidecars: Vec::new(), apps, options, ports, template: self }
+        self.start_with(self.replica(identity, nodes), Ports::claim())
+    }
+
+    /// Like [`Self::start`], with options that select the backend and the binary.
+    pub fn start_with(self, replica: ReplicaOptions, ports: Ports) -> Pod {
+        let app = self.start_app(&ports.app);
+        Pod { apps: vec![app], ..self.start_sidecar(replica, ports) }
+    }
+
+    /// Starts only the sidecar, for a test that listens on [`Pod::app_address`] itself.
+    pub fn start_without_app(self, identity: &str, nodes: &[String]) -> Pod {
+        self.start_sidecar(self.replica(identity, nodes), Ports::claim())
     }
 
     /// Starts a process wrapper, whose child needs some time before it listens.
     pub fn start_wrapper(self, identity: &str, nodes: &[String]) -> Pod {
-        let (options, ports) = self.options(identity, nodes);
-        let (app, address) = (program(self.app), ports.app.address());
-        let app = [app.get_program()].into_iter().chain(app.get_args()).map(|word| word.to_str().unwrap());
-        let options = options.child(["sh", "-c", "sleep 0.2; exec \"$@\"", "sh"]).child(app).child([address.as_str()]);
-        let sidecar = options.clone().start();
-        Pod { sidecar, former_sidecars: Vec::new(), apps: Vec::new(), options, ports, template: self }
+        let ports = Ports::claim();
+        let app = program(self.app);
+        let words = [app.get_program()].into_iter().chain(app.get_args()).map(|word| word.to_str().unwrap());
+        let replica = self.replica(identity, nodes).child(["sh", "-c", "sleep 0.2; exec \"$@\"", "sh"]);
+        self.start_sidecar(replica.child(words).child([ports.app.address().as_str()]), ports)
     }
 
-    fn options(self, identity: &str, nodes: &[String]) -> (ReplicaOptions, Ports) {
-        let ports = Ports { app: Port::claim(), proxy: Port::claim(), peer: Port::claim() };
-        let mut options = ReplicaOptions::new(&lock(), identity, nodes)
+    fn start_sidecar(self, replica: ReplicaOptions, ports: Ports) -> Pod {
+        let mut options = replica
             .port(&Arc::new(Port::claim()))
             .args(["--ttl", &format!("{}ms", self.ttl), "--grace", &format!("{}ms", self.grace)])
-            .args(["--node-timeout", &format!("{}ms", (self.ttl / 10).min(400))])
             .args(self.args.iter().copied());
         if let Some(protocol) = self.protocol {
             let proxy = format!("{protocol}:{}={}", ports.proxy.address(), ports.app.address());
             options = options.args(["--proxy", &proxy, "--peer-address", &ports.peer.address()]);
         }
-        (options, ports)
+        let sidecar = options.clone().start();
+        Pod { sidecar, former_sidecars: Vec::new(), apps: Vec::new(), options, ports, template: self }
+    }
+
+    fn start_app(self, port: &Port) -> Process {
+        let mut command = program(self.app);
+        command.arg(port.address());
+        // The app reads these files before it listens, so they need not outlive this function.
+        let certificates = (self.transport == Transport::Tls).then(Certificates::generate);
+        if let Some(certificates) = &certificates {
+            command.arg("tls").arg(certificates.server_cert()).arg(certificates.server_key());
+        }
+        if self.transport == Transport::Http2 {
+            command.arg("h2c");
+        }
+        let app = Process::start(self.app, command);
+        eventually("the app listens", SOON, || TcpStream::connect(port.address()).ok());
+        app
     }
 }
 
-struct Ports {
+/// The ports of one pod.
+pub struct Ports {
     app: Port,
     proxy: Port,
-    peer: Port,
+    peer: Arc<Port>,
+}
+
+impl Ports {
+    pub fn claim() -> Self {
+        Self { app: Port::claim(), proxy: Port::claim(), peer: Arc::new(Port::claim()) }
+    }
+
+    /// Claims the ports of a pod that gets the peer address of a dead one.
+    pub fn with_peer_address_of(dead: &Pod) -> Self {
+        Self { peer: Arc::clone(&dead.ports.peer), ..Self::claim() }
+    }
 }
 
 pub struct Pod {
@@ -96,12 +160,16 @@ impl Pod {
         if self.template.protocol.is_some() { self.ports.proxy.address() } else { self.ports.app.address() }
     }
 
+    pub fn app_address(&self) -> String {
+        self.ports.app.address()
+    }
+
     pub fn app(&self) -> &Process {
         self.apps.last().unwrap()
     }
 
     pub fn restart_app(&mut self) {
-        self.apps.push(start_app(self.template.app, &self.ports.app));
+        self.apps.push(self.template.start_app(&self.ports.app));
     }
 
     pub fn restart_sidecar(&mut self) {
@@ -124,12 +192,12 @@ impl Pod {
         assert_eq!(output.code, 0, "{args:?}: {output:?}");
     }
 
-    /// Begins a step-down, after which this replica does not campaign.
+    /// Begins a step-down, after which this replica does not campaign, and returns its log line.
     #[track_caller]
-    pub fn resign(&self) {
+    pub fn resign(&self) -> LogLine {
         let count = self.sidecar.logged("stepping down").len();
         self.command(&["resign", "--for", "1h"]);
-        self.sidecar.wait_for_message("stepping down", count + 1, SOON);
+        self.sidecar.wait_for_message("stepping down", count + 1, SOON)
     }
 
     /// Runs the app container's `preStop` hook.
@@ -149,12 +217,4 @@ impl Pod {
         self.sidecar.term();
         assert_eq!(self.sidecar.wait_exit(SOON), 0);
     }
-}
-
-fn start_app(file: &str, port: &Port) -> Process {
-    let mut command = program(file);
-    command.arg(port.address());
-    let app = Process::start(file, command);
-    eventually("the app listens", SOON, || TcpStream::connect(port.address()).ok());
-    app
 }

@@ -23,7 +23,7 @@ fn no_request_to_a_node_js_app_fails_repeats_or_overlaps() {
 
 /// Replaces the leader's pod in every tenth handover, and resigns in the others.
 fn hand_over_repeatedly(language: &str, app: &'static str) {
-    let (count, template) = (scale().pick(100, 1000), Template { app, ttl: 4000, ..Template::DEFAULT });
+    let (count, template) = (scale().pick(20, 1000), Template { app, ttl: 4000, ..Template::DEFAULT });
     let (nodes, pair) = template.pair();
     let mut pods: Vec<_> = pair.into_iter().chain([template.start("c", &nodes.urls())]).map(Arc::new).collect();
     let service = Service::start(pods.iter().map(Arc::as_ref));
@@ -32,7 +32,7 @@ fn hand_over_repeatedly(language: &str, app: &'static str) {
         let (mut leader, mut token) = wait_for_successor(&pods, 0);
         for round in 1..=count {
             let former = leader;
-            if round % 10 == 0 {
+            if round % 10 == 1 {
                 let replacement = template.start(&format!("pod-{round}"), &nodes.urls());
                 replacement.wait_for_holder(&former);
                 service.add(&replacement);

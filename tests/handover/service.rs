@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use test_support::{HttpConnection, Port, SOON, boot_ms, eventually, let_time_pass};
 
-use crate::pod::Pod;
+use super::pod::Pod;
 
 /// The time that Kubernetes needs to route by a new label, in milliseconds.
 pub const LAG: u64 = 500;

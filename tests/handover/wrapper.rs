@@ -1,26 +1,17 @@
 //! The proxy together with the process wrapper and hooks.
 
 use rustix::process::{Pid, Signal, kill_process};
-use test_support::{Line, SOON, Servers, eventually};
+use test_support::{Line, SOON, eventually};
 
 use crate::callers::Post;
 use crate::journal::Journal;
 use crate::pod::{Pod, Template};
 
-fn wrappers(template: Template) -> (Servers, [Pod; 2]) {
-    let nodes = Servers::start(3);
-    let leader = template.start_wrapper("a", &nodes.urls());
-    leader.sidecar.wait_elected(1, SOON);
-    let standby = template.start_wrapper("b", &nodes.urls());
-    standby.wait_for_holder(&leader);
-    (nodes, [leader, standby])
-}
-
 /// The child exits at once on its stop signal, so the request in flight succeeds only if the gate drains first.
 #[test]
 #[ignore = "needs Go: make test"]
 fn the_child_stops_after_its_requests_and_the_next_ones_wait_for_the_new_child() {
-    let (_nodes, [a, b]) = wrappers(Template::DEFAULT);
+    let (_nodes, [a, b]) = Template::DEFAULT.pair_of(Template::start_wrapper);
     for (former, next, is_exiting) in [(&a, &b, false), (&b, &a, true)] {
         let mut slow = Post::begin(former, former, 300);
         if is_exiting {
@@ -43,7 +34,8 @@ fn the_child_stops_after_its_requests_and_the_next_ones_wait_for_the_new_child()
 #[test]
 #[ignore = "needs Go: make test"]
 fn requests_wait_for_a_restarted_child() {
-    let (_nodes, [a, b]) = wrappers(Template { args: &["--on-exit", "restart"], ..Template::DEFAULT });
+    let (_nodes, [a, b]) =
+        Template { args: &["--on-exit", "restart"], ..Template::DEFAULT }.pair_of(Template::start_wrapper);
     let mut lost = Post::begin(&a, &a, 600_000);
     lost.send_body();
     let child = a.sidecar.wait_for_message("program started", 1, SOON).number("pid").unwrap();

@@ -4,6 +4,7 @@ mod handovers;
 mod node_loss;
 mod servers;
 mod switch;
+mod upgrade;
 
 use crate::case::{Case, Stage};
 use crate::release::ONE_NODE;
@@ -44,6 +45,11 @@ pub const CASES: &[Case] = &[
         "turning the proxy on or off on a Lease fails requests in one handover, as the best rollout without it does",
     )
     .soak_only(),
+    Case::new(
+        "proxy-upgrade-lease",
+        upgrade::on_a_lease,
+        "with the proxy on a Lease, a rollout from the last release and back fails no request",
+    ),
     Case::new("proxy-wrap", handovers::wrapped, "no request to a wrapped server fails or overlaps in a handover"),
     Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most two requests"),
     Case::new(
