@@ -13,7 +13,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tracing::{error, warn};
 
-use super::admission::{Admission, Route};
+use super::admission::{Admission, Route, upcoming};
 use super::group::{Group, Phase};
 use super::socket;
 use super::upstream::Upstream;
@@ -134,7 +134,7 @@ impl Gate {
             self.switch.open(token);
             self.switch.emptied().await;
             // After a failed extend, the app's other work keeps the whole grace, as it does without the proxy.
-            let is_failing = |belief: Belief| belief.over(clock::now()).is_none_or(|reason| !reason.is_voluntary());
+            let is_failing = |belief: Belief| belief.over(clock::now()).is_some_and(|reason| !reason.is_voluntary());
             while watch.belief_of(token).is_some_and(is_failing) && watch.changed().await {}
             // An error means that the election has ended, which ends this loop too.
             let _ = requests.send(Request::WorkStopped(token)).await;
@@ -176,9 +176,9 @@ impl Gate {
     }
 
     /// Waits until the time that `end` takes from the leadership with this token, or until there is no such time.
-    async fn until(&self, timer: &BootTimer, token: Token, end: impl Fn(Belief) -> Option<Moment>) {
+    async fn until(&self, timer: &BootTimer, token: Token, end: impl Fn(&Belief) -> Option<Moment>) {
         let mut watch = self.watch.clone();
-        while let Some(end) = watch.belief_of(token).and_then(&end).filter(|end| clock::now() < *end) {
+        while let Some(end) = upcoming(&watch, token, &end) {
             match watch.turned(timer, Some(end)).await {
                 Ok(true) => {}
                 Ok(false) => return,
