@@ -60,7 +60,7 @@ impl GateSwitch {
 pub(super) enum GateError {
     #[error("this replica does not lead")]
     NotLeading,
-    #[error("the wrapper has not started the app yet")]
+    #[error("this replica has been elected, but has not opened its gate yet: is --on-elected still running?")]
     NotOpened,
     #[error("the limit of outgoing connections is reached: raise --proxy-max-connections")]
     NoSlot,

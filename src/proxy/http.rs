@@ -1,10 +1,11 @@
 //! Serves one HTTP connection, from a client or from another replica.
 //!
-//! hyper parses and writes the messages on a `wire`, and hands each request to a `session`. That takes an `outgoing`
-//! connection from its `source`, and leaves the request to `sending`. An `exchange` then watches both connections
-//! until each `body` has ended. Between requests, the limits in `idle` apply.
+//! hyper parses and writes the messages on a `wire`, and puts each request into the `inbox` of a `session`. That takes
+//! an `outgoing` connection from its `source`, and leaves the request to `sending`. An `exchange` then watches both
+//! connections until each `body` has ended. Between requests, the limits in `idle` apply.
 
 mod session;
+mod inbox;
 mod sending;
 mod exchange;
 mod source;
@@ -23,7 +24,7 @@ use std::rc::Rc;
 use hyper::header::HeaderValue;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 use tracing::debug;
 
 use super::failure::{Cause, Failure, describe};
@@ -33,8 +34,9 @@ use super::settings::Port;
 use super::socket::Socket;
 use super::stream::{self, ReadAhead};
 use super::upstream::Upstream;
+use inbox::Inbox;
 use limits::HeadLimits;
-use session::{Ending, Origin, Received, Session};
+use session::{Ending, Origin, Session};
 use source::Source;
 use wire::Wire;
 
@@ -65,23 +67,21 @@ pub(super) async fn serve_replica(router: &Router, caller: Rc<Socket>, port: Por
 
 async fn serve(session: Session<'_>, limits: HeadLimits) {
     let Session { router, client, port, .. } = session;
-    // hyper reads the next request only after it has got the response to the previous one.
-    let (requests, received) = mpsc::channel(1);
-    let service = service_fn(move |request| {
-        let (reply, response) = oneshot::channel();
-        // If the session has ended, this drops `reply`, which makes hyper end too.
-        drop(requests.try_send(Box::new(Received { request, reply })));
-        response
-    });
+    let inbox = Inbox::default();
+    let service = service_fn(|request| inbox.put(request));
     let mut builder = Builder::new();
-    builder.max_buf_size(limits.bytes).max_header_size(limits.bytes).max_headers(limits.headers);
+    builder.max_buf_size(limits.bytes).max_header_size(limits.bytes);
+    if let Some(headers) = limits.custom_headers() {
+        builder.max_headers(headers);
+    }
     builder.preserve_header_case(true).title_case_headers(true).auto_date_header(false);
     // The session watches for timeouts, and for the client's FIN.
     builder.header_read_timeout(None).half_close(true);
     let mut connection = builder.serve_connection(client.io(), service);
-    let mut session = pin!(session.run(received));
+    let mut session = pin!(session.run(&inbox));
 
     let mut early_ending = None;
+    // The inbox relies on this order.
     let served = tokio::select! {
         biased;
         served = &mut connection => served,
@@ -100,7 +100,7 @@ async fn serve(session: Session<'_>, limits: HeadLimits) {
     if let Err(err) = served {
         report(err, router, port, &client.socket, limits);
     }
-    // This drops the service, which tells the session that no further request comes.
+    inbox.close();
     let from_client = connection.into_parts().read_buf;
     let ending = match early_ending {
         Some(ending) => ending,

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::{Errno, ioctl_fionread};
-use rustix::net::{Shutdown, shutdown, sockopt};
+use rustix::net::{SendAncillaryBuffer, SendFlags, Shutdown, send, sendmsg, shutdown, sockopt};
 use socket2::SockRef;
 use tokio::io::{Interest, ReadBuf};
 use tokio::net::TcpStream;
@@ -198,7 +198,7 @@ impl Socket {
         loop {
             self.check_may_send()?;
             ready!(self.stream.poll_write_ready(cx)).map_err(|err| self.record_error(&err))?;
-            match self.stream.try_write_vectored(slices) {
+            match self.stream.try_io(Interest::WRITABLE, || self.send(slices)) {
                 Ok(count) => {
                     self.last_sent.set(Some(clock::now()));
                     return Poll::Ready(Ok(count));
@@ -256,6 +256,14 @@ impl Socket {
         if let Err(err) = sent.await {
             self.record_error(&err);
         }
+    }
+
+    /// Writes without `writev`, which would pass through the kernel's file system layer.
+    fn send(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        Ok(match slices {
+            [only] => send(&self.stream, only, SendFlags::NOSIGNAL),
+            _ => sendmsg(&self.stream, slices, &mut SendAncillaryBuffer::default(), SendFlags::NOSIGNAL),
+        }?)
     }
 
     fn check_may_send(&self) -> Result<(), Fault> {

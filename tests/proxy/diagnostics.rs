@@ -109,7 +109,7 @@ fn a_bad_request_is_logged_with_its_fault() {
         (request("GET /", "Host: other\r\n"), "Host header"),
         (request("GET /", "No colon\r\n"), "invalid HTTP header"),
         (request("GET /?query=up{job=\"x\"}", ""), "invalid URI"),
-        (request("GET /", &"X-Many: 1\r\n".repeat(256)), "exceeds 65536 bytes or 256 headers"),
+        (request("GET /", &"X-Many: 1\r\n".repeat(100)), "exceeds 65536 bytes or 100 headers"),
         (format!("{chunked}x\r\n"), "chunk size"),
     ] {
         assert!(matches!(ask(&pod.address(), &bad).status(), 400 | 431), "{bad:.100?}");

@@ -47,7 +47,7 @@ fn bad_heads() -> Vec<(String, u16)> {
     let oversized = [
         request("GET /", &format!("Cookie: {}\r\n", "x".repeat(64 * 1024))),
         request("GET /", &format!("Cookie: {}\r\n", "x".repeat(1024 * 1024))),
-        request("GET /", &"X-Many: 1\r\n".repeat(256)),
+        request("GET /", &"X-Many: 1\r\n".repeat(100)),
         request(&format!("GET /{}", "x".repeat(64 * 1024)), ""),
     ];
     malformed.map(|head| (head, 400)).chain(oversized.map(|head| (head, 431))).collect()

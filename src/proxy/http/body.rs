@@ -1,13 +1,14 @@
 //! A body on its way from one connection to the other.
 
+use std::cell::{Cell, OnceCell};
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 
 use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
-use tokio::sync::SetOnce;
 
 use super::wire::Wire;
 
@@ -22,34 +23,57 @@ pub(super) enum BodyEnd {
     Dropped,
 }
 
-/// The end of a body, as its exchange sees it.
-pub(super) type Progress = Rc<SetOnce<BodyEnd>>;
+/// The end of a body, as the task of its exchange sees it.
+#[derive(Default)]
+pub(super) struct Progress {
+    end: OnceCell<BodyEnd>,
+    exchange: Cell<Option<Waker>>,
+}
+
+impl Progress {
+    pub(super) fn get(&self) -> Option<&BodyEnd> {
+        self.end.get()
+    }
+
+    pub(super) async fn wait(&self) -> &BodyEnd {
+        poll_fn(|cx| match self.end.get() {
+            Some(end) => Poll::Ready(end),
+            None => {
+                self.exchange.set(Some(cx.waker().clone()));
+                Poll::Pending
+            }
+        })
+        .await
+    }
+
+    /// Records the end. Only the first one counts.
+    fn finish(&self, end: BodyEnd) {
+        self.end.get_or_init(|| end);
+        if let Some(exchange) = self.exchange.take() {
+            exchange.wake();
+        }
+    }
+}
 
 /// A body that reports its end, and leaves the handling of an error to its exchange.
-#[derive(Debug)]
 pub(super) struct Relayed {
     body: Incoming,
     /// The connection that the body is written to. An unsent request must not keep a closed one alive.
     to: Weak<Wire>,
-    progress: Progress,
+    progress: Rc<Progress>,
 }
 
 impl Relayed {
     pub(super) fn new(body: Incoming) -> Self {
-        Self { body, to: Weak::new(), progress: Progress::default() }
+        Self { body, to: Weak::new(), progress: Rc::default() }
     }
 
-    pub(super) fn progress(&self) -> Progress {
+    pub(super) fn progress(&self) -> Rc<Progress> {
         Rc::clone(&self.progress)
     }
 
     pub(super) fn send_to(&mut self, wire: &Rc<Wire>) {
         self.to = Rc::downgrade(wire);
-    }
-
-    fn finish(&self, end: BodyEnd) {
-        // Only the first end counts.
-        let _ = self.progress.set(end);
     }
 }
 
@@ -69,16 +93,16 @@ impl Body for Relayed {
         match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
             Some(Ok(frame)) => {
                 if frame.is_trailers() {
-                    self.finish(BodyEnd::Complete);
+                    self.progress.finish(BodyEnd::Complete);
                 }
                 Poll::Ready(Some(Ok(frame)))
             }
             Some(Err(err)) => {
-                self.finish(BodyEnd::Broken(Arc::new(err)));
+                self.progress.finish(BodyEnd::Broken(Arc::new(err)));
                 Poll::Pending
             }
             None => {
-                self.finish(BodyEnd::Complete);
+                self.progress.finish(BodyEnd::Complete);
                 Poll::Ready(None)
             }
         }
@@ -96,6 +120,6 @@ impl Body for Relayed {
 impl Drop for Relayed {
     /// hyper does not poll a body of known length beyond its last byte.
     fn drop(&mut self) {
-        self.finish(if self.body.is_end_stream() { BodyEnd::Complete } else { BodyEnd::Dropped });
+        self.progress.finish(if self.body.is_end_stream() { BodyEnd::Complete } else { BodyEnd::Dropped });
     }
 }

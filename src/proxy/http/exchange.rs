@@ -58,6 +58,7 @@ pub(super) struct Exchange<'a> {
     pub(super) server: &'a Outgoing,
     pub(super) method: &'a Method,
     pub(super) upload: &'a Progress,
+    pub(super) has_body: bool,
 }
 
 impl Exchange<'_> {
@@ -120,7 +121,7 @@ impl Exchange<'_> {
         };
         tokio::select! {
             biased;
-            err = bad_body => return Interruption::BadBody(err),
+            err = bad_body, if self.has_body => return Interruption::BadBody(err),
             () = client.closed() => {}
         }
         // Few clients leave early, so the rest is not part of every request's memory.

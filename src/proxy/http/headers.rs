@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 
 use hyper::header::{
-    CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderMap, HeaderName, HeaderValue, TE, TRAILER, TRANSFER_ENCODING,
-    UPGRADE,
+    CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, Entry, HOST, HeaderMap, HeaderName, HeaderValue, TE, TRAILER,
+    TRANSFER_ENCODING, UPGRADE,
 };
 use hyper::{Method, Request, Response, StatusCode, Version};
 
@@ -42,6 +42,28 @@ pub(super) fn validate<B>(request: &Request<B>) -> Result<(), InvalidRequest> {
 /// Prepares a request for the next hop. `client` is its sender's address, unless another replica has added that.
 pub(super) fn prepare_request<B>(request: &mut Request<B>, client: Option<&HeaderValue>) {
     let headers = request.headers_mut();
+    if has_listed_header(headers) {
+        replace_hop_by_hop_of_request(headers);
+    }
+    // hyper forwards only declared trailers, and some servers merge them into the headers.
+    let own = || ["redleader-token", "x-forwarded-for"].into_iter().chain(ALIASES);
+    if items(headers, TRAILER).any(|name| own().any(|own| name.eq_ignore_ascii_case(own))) {
+        headers.remove(TRAILER);
+    }
+    let Some(client) = client else { return };
+    match headers.entry(FORWARDED_FOR) {
+        Entry::Vacant(entry) => {
+            entry.insert(client.clone());
+        }
+        Entry::Occupied(mut entry) => {
+            let all: Vec<&[u8]> = entry.iter().chain([client]).map(AsRef::as_ref).collect();
+            let joined = HeaderValue::try_from(all.join(&b", "[..]));
+            entry.insert(joined.expect("header values that are joined by commas are a header value"));
+        }
+    }
+}
+
+fn replace_hop_by_hop_of_request(headers: &mut HeaderMap) {
     // After an upgrade to HTTP/2, further requests would bypass the gate.
     let is_h2c = |protocol: &str| protocol.get(..2).is_some_and(|name| name.eq_ignore_ascii_case("h2"));
     let may_upgrade = has_item(headers, CONNECTION, "upgrade") && !items(headers, UPGRADE).any(is_h2c);
@@ -52,18 +74,8 @@ pub(super) fn prepare_request<B>(request: &mut Request<B>, client: Option<&Heade
     if is_last {
         announce_close(headers);
     }
-    // hyper forwards only declared trailers, and some servers merge them into the headers.
-    let own = || ["redleader-token", "x-forwarded-for"].into_iter().chain(ALIASES);
-    if items(headers, TRAILER).any(|name| own().any(|own| name.eq_ignore_ascii_case(own))) {
-        headers.remove(TRAILER);
-    }
     if wants_trailers {
         headers.insert(TE, HeaderValue::from_static("trailers"));
-    }
-    if let Some(client) = client {
-        let all: Vec<&[u8]> = headers.get_all(FORWARDED_FOR).iter().chain([client]).map(AsRef::as_ref).collect();
-        let joined = HeaderValue::try_from(all.join(&b", "[..])).unwrap_or_else(|_| client.clone());
-        headers.insert(FORWARDED_FOR, joined);
     }
 }
 
@@ -74,7 +86,9 @@ pub(super) fn prepare_response<B>(response: &mut Response<B>) {
     // A 426 names the protocols that the client has to ask for.
     let keeps_upgrade = matches!(response.status(), StatusCode::SWITCHING_PROTOCOLS | StatusCode::UPGRADE_REQUIRED);
     let headers = response.headers_mut();
-    remove_hop_by_hop(headers, keeps_upgrade);
+    if has_listed_header(headers) {
+        remove_hop_by_hop(headers, keeps_upgrade);
+    }
     if headers.contains_key(TRANSFER_ENCODING) {
         headers.remove(CONTENT_LENGTH);
     }
@@ -95,14 +109,18 @@ pub(super) fn is_event_stream(headers: &HeaderMap) -> bool {
     media_type.is_some_and(|media_type| media_type.trim().eq_ignore_ascii_case("text/event-stream"))
 }
 
+fn is_listed(name: &HeaderName) -> bool {
+    HOP_BY_HOP.contains(&name.as_str()) || ALIASES.contains(&name.as_str())
+}
+
+/// Returns false if a message has no header to remove. `Connection`, which can name others, is listed itself.
+fn has_listed_header(headers: &HeaderMap) -> bool {
+    headers.keys().any(is_listed)
+}
+
 fn remove_hop_by_hop(headers: &mut HeaderMap, keeps_upgrade: bool) {
     // `Connection` must not remove a header that frames or routes the message.
     let is_essential = |name: &HeaderName| [HOST, CONTENT_LENGTH, TRANSFER_ENCODING].contains(name);
-    let is_listed = |name: &HeaderName| HOP_BY_HOP.contains(&name.as_str()) || ALIASES.contains(&name.as_str());
-    // `Connection` is listed itself, so a message without a listed header has nothing to remove.
-    if !headers.keys().any(is_listed) {
-        return;
-    }
     let named: HashSet<HeaderName> = items(headers, CONNECTION).flat_map(HeaderName::try_from).collect();
     let is_hop = |name: &HeaderName| is_listed(name) || named.contains(name) && !is_essential(name);
     // `HeaderMap::remove` would move the last header into the gap.

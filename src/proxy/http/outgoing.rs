@@ -3,10 +3,13 @@
 
 use std::error::Error;
 use std::rc::Rc;
+use std::time::Duration;
 
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{Builder, SendRequest};
+use hyper::header::HeaderValue;
 use tokio::task::{JoinHandle, spawn_local};
+use tokio::time::{Interval, MissedTickBehavior, interval};
 use tracing::debug;
 
 use super::body::Relayed;
@@ -15,6 +18,8 @@ use super::wire::Wire;
 use crate::proxy::admission::Route;
 use crate::proxy::failure::describe;
 use crate::proxy::upstream::Upstream;
+
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The requests that a connection has carried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +35,11 @@ pub(super) struct Outgoing {
     pub(super) upstream: Upstream,
     pub(super) wire: Rc<Wire>,
     pub(super) sender: SendRequest<Relayed>,
+    /// The value of `Redleader-Token`.
+    pub(super) token: HeaderValue,
     pub(super) history: History,
+    /// The timer with which an idle connection checks its age. A timer for each request would cost a system call.
+    pub(super) idle_checks: Interval,
     driver: Driver,
 }
 
@@ -51,7 +60,10 @@ impl Outgoing {
             Route::Leader(_) => HeadLimits::RESPONSE.between_replicas(),
         };
         let mut builder = Builder::new();
-        builder.max_buf_size(limits.bytes).max_headers(limits.headers);
+        builder.max_buf_size(limits.bytes);
+        if let Some(headers) = limits.custom_headers() {
+            builder.max_headers(headers);
+        }
         builder.preserve_header_case(true).title_case_headers(true);
         // Browsers and curl accept such responses. hyper writes them to the client in a valid form.
         builder.allow_spaces_after_header_name_in_responses(true);
@@ -68,13 +80,10 @@ impl Outgoing {
             }
             connection.into_parts().read_buf
         }));
-        Ok(Self { upstream, wire, sender, history: History::New, driver })
-    }
-
-    /// Returns false if the server has closed the connection or has sent something unasked. This asks the kernel,
-    /// because hyper may not have noticed it yet.
-    pub(super) fn is_usable(&self) -> bool {
-        !self.sender.is_closed() && !self.upstream.socket.has_input()
+        let token = upstream.admission.token.into();
+        let mut idle_checks = interval(IDLE_CHECK_INTERVAL);
+        idle_checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Ok(Self { upstream, wire, sender, token, history: History::New, idle_checks, driver })
     }
 
     /// Ends HTTP after a 101, and returns the bytes that followed the response.

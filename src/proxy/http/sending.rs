@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::{Method, Request, Response, Version};
 use tracing::debug;
 
@@ -23,17 +23,23 @@ use crate::proxy::settings::Port;
 pub(super) type Head = Result<Response<Incoming>, Interruption>;
 
 /// A request and its connection.
-#[derive(Debug)]
 pub(super) struct Sent {
     pub(super) outgoing: Outgoing,
     pub(super) method: Method,
     pub(super) version: Version,
-    upload: Progress,
+    has_body: bool,
+    upload: Rc<Progress>,
 }
 
 impl Sent {
+    /// Returns true if a close by the app, in place of a response, is passed on to the client, which then retries as it
+    /// would without the proxy. curl and browsers would retry even a POST, so every other request gets a 502.
+    pub(super) fn is_close_passed_on(&self) -> bool {
+        self.outgoing.history == History::Reused && self.method.is_idempotent()
+    }
+
     pub(super) fn exchange<'a>(&'a self, client: &'a Wire) -> Exchange<'a> {
-        Exchange { client, server: &self.outgoing, method: &self.method, upload: &self.upload }
+        Exchange { client, server: &self.outgoing, method: &self.method, upload: &self.upload, has_body: self.has_body }
     }
 }
 
@@ -60,8 +66,13 @@ impl Sender<'_> {
         let mut request = request.map(Relayed::new);
         loop {
             let outgoing = self.source.take(self.router, self.port, &self.client.socket, since).await?;
-            let upload = request.body().progress();
-            let mut sent = Sent { outgoing, method: request.method().clone(), version: request.version(), upload };
+            let mut sent = Sent {
+                outgoing,
+                method: request.method().clone(),
+                version: request.version(),
+                has_body: !request.body().is_end_stream(),
+                upload: request.body().progress(),
+            };
             request = match attempt(&mut sent, request, self.client).await {
                 Attempt::Written(head) => return Ok((sent, head)),
                 Attempt::Unsent(request) => request,
@@ -80,11 +91,14 @@ impl Sender<'_> {
 }
 
 async fn attempt(sent: &mut Sent, mut request: Request<Relayed>, client: &Wire) -> Attempt {
+    // A close that hyper has not noticed yet would fail the request. The system call is saved only where the client
+    // then gets the close instead of a 502, and retries.
+    let is_close_passed_on = sent.is_close_passed_on();
     let outgoing = &mut sent.outgoing;
-    if !outgoing.is_usable() {
+    if outgoing.sender.is_closed() || !is_close_passed_on && outgoing.upstream.socket.has_input() {
         return Attempt::Unsent(request);
     }
-    request.headers_mut().insert(headers::TOKEN, outgoing.upstream.admission.token.into());
+    request.headers_mut().insert(headers::TOKEN, outgoing.token.clone());
     request.body_mut().send_to(&outgoing.wire);
     outgoing.wire.expect_message();
     let response = outgoing.sender.try_send_request(request);

@@ -9,8 +9,8 @@ use std::rc::Rc;
 use http_body_util::Either;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{HeaderValue, UPGRADE};
-use hyper::{Request, StatusCode, Version};
-use tokio::sync::{mpsc, oneshot};
+use hyper::{StatusCode, Version};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tracing::debug;
 
@@ -18,8 +18,8 @@ use super::body::Relayed;
 use super::exchange::{Interruption, Stage, Upload};
 use super::headers;
 use super::idle::{self, Expiry};
+use super::inbox::{Inbox, Received, let_hyper_run};
 use super::limits::HEAD_LIMIT;
-use super::outgoing::History;
 use super::response::{self, Response};
 use super::sending::{Sender, Sent};
 use super::source::Source;
@@ -33,13 +33,6 @@ use crate::proxy::router::Router;
 use crate::proxy::settings::Port;
 use crate::proxy::socket::DELIVERY_LIMIT;
 use crate::proxy::upstream::{Cut, Upstream};
-
-/// A request from hyper, and the way back for its response.
-#[derive(Debug)]
-pub(super) struct Received {
-    pub(super) request: Request<Incoming>,
-    pub(super) reply: oneshot::Sender<Response>,
-}
 
 /// The sender of the requests.
 #[derive(Debug)]
@@ -72,7 +65,6 @@ enum After {
 }
 
 /// The state of one accepted connection.
-#[derive(Debug)]
 pub(super) struct Session<'a> {
     pub(super) router: &'a Router,
     pub(super) client: &'a Rc<Wire>,
@@ -83,21 +75,16 @@ pub(super) struct Session<'a> {
 
 impl Session<'_> {
     /// Serves requests until the connection has to end.
-    pub(super) async fn run(mut self, mut requests: mpsc::Receiver<Box<Received>>) -> Ending {
+    pub(super) async fn run(mut self, inbox: &Inbox) -> Ending {
         let ending = loop {
-            let received = match self.next(&mut requests).await {
+            let received = match self.wait_while_idle(inbox).await {
                 Ok(received) => received,
                 Err(ending) => break ending,
             };
             // An idle connection does not need the memory of an exchange.
-            if let After::End(ending) = Box::pin(self.serve(*received)).await {
+            if let After::End(ending) = Box::pin(self.serve_while_busy(received, inbox)).await {
                 break ending;
             }
-            // Pipelined requests are not sent for a client that could not get their responses.
-            if self.client.socket.fault().is_some() {
-                break Ending::Reset;
-            }
-            self.client.expect_message();
         };
         // A step-down must not wait for a client that is slow to read the rest.
         drop(self.source);
@@ -118,19 +105,41 @@ impl Session<'_> {
         ending
     }
 
-    /// Waits for the next request.
-    async fn next(&mut self, requests: &mut mpsc::Receiver<Box<Received>>) -> Result<Box<Received>, Ending> {
-        // A connection that still has a connection to the app is too busy to be closed as idle.
-        if !matches!(self.source, Source::Router | Source::Spent) {
-            tokio::select! {
-                biased;
-                received = requests.recv() => return received.ok_or(Ending::Linger),
-                () = self.source.expire() => {}
+    /// Serves requests for as long as they follow each other closely enough to share a connection to the app.
+    async fn serve_while_busy(&mut self, mut received: Received, inbox: &Inbox) -> After {
+        loop {
+            if let After::End(ending) = self.serve(received).await {
+                return After::End(ending);
             }
+            // Pipelined requests are not sent for a client that could not get their responses.
+            if self.client.socket.fault().is_some() {
+                return After::End(Ending::Reset);
+            }
+            self.client.expect_message();
+            match self.wait_with_connection(inbox).await {
+                Some(next) => received = next,
+                None => return After::KeepAlive,
+            }
+        }
+    }
+
+    /// Waits for the next request, but only while there is an unused connection to the app.
+    async fn wait_with_connection(&mut self, inbox: &Inbox) -> Option<Received> {
+        tokio::select! {
+            biased;
+            received = inbox.take() => received,
+            () = self.source.expire() => None,
+        }
+    }
+
+    async fn wait_while_idle(&mut self, inbox: &Inbox) -> Result<Received, Ending> {
+        // A replica's call begins with a connection to the app.
+        if let Some(received) = self.wait_with_connection(inbox).await {
+            return Ok(received);
         }
         let expiry = tokio::select! {
             biased;
-            received = requests.recv() => return received.ok_or(Ending::Linger),
+            received = inbox.take() => return received.ok_or(Ending::Linger),
             expiry = idle::expired(self.client, self.router) => expiry,
         };
         if expiry == Expiry::SlowHead {
@@ -189,6 +198,8 @@ impl Session<'_> {
         let download = response.body().progress();
         self.count_as_passed_on(&sent);
         respond(reply, response.map(Either::Left));
+        // Whatever happens next, the client gets the head. After a reset without one, curl would repeat the request.
+        let_hyper_run().await;
 
         if let Err(interruption) = exchange.relay_body(&download, stage).await {
             self.abort(&sent, &interruption, stage);
@@ -257,11 +268,7 @@ impl Session<'_> {
                 self.count_as_passed_on(sent);
                 After::End(like_the_app)
             }
-            // The app's keep-alive has ended. After a close without a response, the client retries as it would without
-            // the proxy. curl and browsers would retry even a POST, so every other request gets a 502.
-            Interruption::Server(err)
-                if is_silent && sent.outgoing.history == History::Reused && sent.method.is_idempotent() =>
-            {
+            Interruption::Server(err) if is_silent && sent.is_close_passed_on() => {
                 self.router.report(&lost(sent, err), &self.client.socket);
                 After::End(like_the_app)
             }

@@ -1,6 +1,5 @@
 //! Provides the outgoing connection for each request of one accepted connection.
 
-use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -83,13 +82,20 @@ impl Source {
     }
 
     /// Closes the unused connection to the app when it has waited for too long, or when a step-down needs that.
+    /// Returns at once if there is none.
     pub(super) async fn expire(&mut self) {
         *self = match self {
-            Self::Kept { outgoing, .. } => {
+            Self::Kept { outgoing: Outgoing { upstream, idle_checks, .. }, since } => {
+                let idle = async {
+                    idle_checks.tick().await;
+                    while clock::now().since(*since) < MAX_IDLE {
+                        idle_checks.tick().await;
+                    }
+                };
                 tokio::select! {
                     biased;
-                    () = outgoing.upstream.draining() => {}
-                    () = sleep(MAX_IDLE) => {}
+                    () = upstream.draining() => {}
+                    () = idle => {}
                 }
                 Self::Router
             }
@@ -101,13 +107,13 @@ impl Source {
                 }
                 Self::Spent
             }
-            Self::Router | Self::Readmitted(_) | Self::Spent => pending().await,
+            Self::Router | Self::Readmitted(_) | Self::Spent => return,
         };
     }
 }
 
 fn is_reusable(outgoing: &Outgoing, idle_since: Moment, router: &Router) -> bool {
     let is_admitted = router.gate.admitting().is_ok_and(|token| token == outgoing.upstream.admission.token);
-    // After a freeze, the next request can come before the timer that closes the connection.
+    // The next request can come before the check that closes the connection.
     is_admitted && clock::now().since(idle_since) < MAX_IDLE && outgoing.sender.is_ready()
 }

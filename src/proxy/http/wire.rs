@@ -15,7 +15,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf, Take};
 use tokio::sync::Notify;
 
-use crate::clock::{self, Moment};
+use crate::clock::Moment;
 use crate::proxy::socket::{CHUNK_BYTES, Socket};
 
 /// The state of hyper's use of a socket.
@@ -103,7 +103,7 @@ impl AsyncRead for Reader {
         if buffer.filled().is_empty() {
             wire.has_input_ended.set(true);
         } else if wire.message_began.get().is_none() {
-            wire.message_began.set(Some(clock::now()));
+            wire.message_began.set(wire.socket.last_received());
         }
         Poll::Ready(read.map_err(io::Error::other))
     }
