@@ -132,18 +132,23 @@ impl CallLog {
     /// late answer of any other pod stays, even if its successor is excused.
     pub fn without_late_answers(&self, is_excused: impl Fn(&str) -> bool) -> Self {
         let mut replaced_at: BTreeMap<&str, u64> = BTreeMap::new();
+        let mut last_answered: BTreeMap<&str, u64> = BTreeMap::new();
         let mut leader: Option<&str> = None;
         let mut answers = Vec::new();
         for answer in &self.answers {
             let name = answer.name.as_str();
+            let previous = last_answered.insert(name, answer.sent);
+            // A pod that answers for the first time, or after a long silence, has been elected.
+            if previous.is_none_or(|previous| answer.sent - previous >= REELECTION_MILLIS) {
+                if let Some(former) = leader.replace(name) {
+                    replaced_at.insert(former, answer.received);
+                }
+                replaced_at.remove(name);
+            }
             let is_late = replaced_at.get(name).is_some_and(|at| answer.sent < at + LATE_ANSWER_MILLIS);
-            if is_late && is_excused(name) {
-                continue;
+            if !(is_late && is_excused(name)) {
+                answers.push(answer.clone());
             }
-            if let Some(former) = leader.replace(name).filter(|former| *former != name) {
-                replaced_at.insert(former, answer.received);
-            }
-            answers.push(answer.clone());
         }
         Self { answers, began: self.began, ended: self.ended }
     }
