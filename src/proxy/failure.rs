@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::net::SocketAddr;
 
+use super::settings::Port;
 use crate::metrics::proxy::Outcome;
 use redleader_core::labels;
 
@@ -44,6 +45,10 @@ pub(super) struct Failure {
 impl Failure {
     pub(super) fn new(cause: Cause, address: SocketAddr, error: impl Into<Box<dyn Error>>) -> Self {
         Self { cause, address, error: error.into() }
+    }
+
+    pub(super) fn bad_request(port: Port, error: impl Into<Box<dyn Error>>) -> Self {
+        Self::new(Cause::BadRequest, port.listen_address(), error)
     }
 }
 

@@ -1,12 +1,13 @@
 //! Serves one HTTP connection, from a client or from another replica.
 //!
 //! hyper parses and writes the messages on a `wire`, and puts each request into the `inbox` of a `session`. That takes
-//! an `outgoing` connection from its `source`, and leaves the request to `sending`. An `exchange` then watches both
-//! connections until each `body` has ended. Between requests, the limits in `idle` apply.
+//! an `outgoing` connection from its `source`, and leaves the request to `sending` and `responding`. Meanwhile an
+//! `exchange` watches both connections until each `body` has ended. Between requests, the limits in `idle` apply.
 
 mod session;
 mod inbox;
 mod sending;
+mod responding;
 mod exchange;
 mod source;
 mod outgoing;
@@ -36,7 +37,8 @@ use super::stream::{self, ReadAhead};
 use super::upstream::Upstream;
 use inbox::Inbox;
 use limits::HeadLimits;
-use session::{Ending, Origin, Session};
+use responding::Ending;
+use session::{Origin, Session};
 use source::Source;
 use wire::Wire;
 
@@ -121,7 +123,7 @@ fn report(err: hyper::Error, router: &Router, port: Port, client: &Socket, limit
     let is_ended_by_session = err.source().is_some_and(|source| source.is::<oneshot::error::RecvError>());
     if err.is_parse() {
         let err = if err.is_parse_too_large() { BadHead::TooLarge(limits, err) } else { BadHead::Invalid(err) };
-        router.report(&Failure::new(Cause::BadRequest, port.listen_address(), err), client);
+        router.report(&Failure::bad_request(port, err), client);
     } else if err.is_user() && !is_ended_by_session {
         // hyper has read a response that it cannot write. The request has been counted already.
         router.log.failure(Event::RequestFailed, &Failure::new(Cause::ConnectionLost, port.app, err), client.address);

@@ -70,6 +70,23 @@ fn responses_of_a_go_server_are_unchanged() {
     assert_eq!(pair.b.app.report(), ["listening"]);
 }
 
+#[test]
+fn an_http_1_0_client_is_promised_keep_alive_only_if_its_connection_stays_open() {
+    let pair = Pair::start("http", App::http);
+    let get = |target: &str| format!("GET {target} HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
+    let is_promised = |response: &Message| response.headers.iter().any(|(_, value)| value.contains("keep-alive"));
+    let mut kept = Connection::open(&pair.a.address());
+    for _ in 0..2 {
+        assert!(is_promised(&kept.exchange(&get("/headers")).unwrap()));
+    }
+    for (route, target) in [(pair.a.address(), "/chunks"), (pair.b.address(), "/headers")] {
+        let mut connection = Connection::open(&route);
+        let response = connection.exchange(&get(target)).unwrap();
+        assert!(!is_promised(&response), "{target}: {:?}", response.headers);
+        assert_eq!(connection.rest(), "");
+    }
+}
+
 /// Starts a server that sends responses which net/http cannot produce.
 fn unusual(_name: &str) -> App {
     App::scripted(|mut connection| {

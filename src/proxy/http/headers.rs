@@ -94,7 +94,7 @@ pub(super) fn prepare_response<B>(response: &mut Response<B>) {
     }
 }
 
-/// Returns true if the app's connection must carry no further request. An HTTP/1.0 server may offer keep-alive, but
+/// Returns true if a response's connection must carry no further request. An HTTP/1.0 server may offer keep-alive, but
 /// hyper would then send HTTP/1.0 too, which has no chunked bodies.
 pub(super) fn is_last_response<B>(response: &Response<B>) -> bool {
     response.version() == Version::HTTP_10 || has_item(response.headers(), CONNECTION, "close")

@@ -11,12 +11,12 @@ use hyper::Request;
 use hyper::body::Incoming;
 use tokio::sync::oneshot;
 
-use super::response::Response;
+use super::response::{Reply, Response};
 
 /// A request from hyper, and the way back for its response.
 pub(super) struct Received {
     pub(super) request: Request<Incoming>,
-    pub(super) reply: oneshot::Sender<Response>,
+    pub(super) reply: Reply,
 }
 
 /// Room for one request, because hyper reads the next only after it has got the response to the previous one.
@@ -29,7 +29,8 @@ pub(super) struct Inbox {
 impl Inbox {
     /// Stores a request, and returns its future response.
     pub(super) fn put(&self, request: Request<Incoming>) -> oneshot::Receiver<Response> {
-        let (reply, response) = oneshot::channel();
+        let (to_hyper, response) = oneshot::channel();
+        let reply = Reply { to_hyper, version: request.version() };
         self.next.set(Some(Received { request, reply }));
         response
     }

@@ -1,5 +1,6 @@
 //! Sends a request exactly once. It gets another connection only if nothing of it was written.
 
+use std::error::Error;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -36,6 +37,11 @@ impl Sent {
     /// would without the proxy. curl and browsers would retry even a POST, so every other request gets a 502.
     pub(super) fn is_close_passed_on(&self) -> bool {
         self.outgoing.history == History::Reused && self.method.is_idempotent()
+    }
+
+    /// Returns the failure of a request that the app may have received.
+    pub(super) fn lost(&self, error: impl Into<Box<dyn Error>>) -> Failure {
+        Failure::new(Cause::ConnectionLost, self.outgoing.upstream.socket.address, error)
     }
 
     pub(super) fn exchange<'a>(&'a self, client: &'a Wire) -> Exchange<'a> {
