@@ -117,9 +117,8 @@ fn backs_off(trial: &Trial<'_>) {
     assert!(transitions <= 2 * (window().as_secs() / TTL.as_secs() + 2), "{transitions} transitions");
 }
 
-/// Checks the outage tolerance in docs/guides/lease-backend.md. At a TTL of 15 s, the documented length leaves about
-/// 0.1 s for the extend, which only an idle host can promise. So the outages are shorter by a margin of one second, or
-/// by each of the comma-separated MARGINS_MS.
+/// Checks the outage tolerance in docs/guides/lease-backend.md. The documented lengths are one second below what the
+/// timers allow on an idle host. MARGINS_MS holds other margins, separated by commas.
 pub fn tolerance(cluster: &Cluster) {
     let margins = setting("MARGINS_MS").unwrap_or_else(|| "1000".to_owned());
     let margins = margins.split(',').map(|margin| margin.parse::<u64>().expect("milliseconds"));
