@@ -77,10 +77,11 @@ fn secrets(cluster: &Cluster) {
     }
     leads(&bench, "own");
     figure("passwords of a Secret", &format!("{} of {} authenticate and lead", passwords.len(), passwords.len()));
-    rejected(&bench, &format!("p{}", passwords.len()));
+    let with_wrong_password = format!("p{}", passwords.len());
+    rejected(&bench, &with_wrong_password);
     let mut all = passwords;
     all.extend([WRONG.to_owned(), own]);
-    nothing_leaks(&bench, &all);
+    nothing_leaks(&bench, &all, &with_wrong_password);
     bench.remove();
 }
 
@@ -126,7 +127,7 @@ fn rejected(bench: &Bench<'_>, instance: &str) {
 /// A readable output: its description and its text.
 type Captured = (String, String);
 
-fn nothing_leaks(bench: &Bench<'_>, secrets: &[String]) {
+fn nothing_leaks(bench: &Bench<'_>, secrets: &[String], with_wrong_password: &str) {
     let mut captured = Vec::new();
     let pods = bench.release.pods();
     for pod in &pods {
@@ -134,7 +135,7 @@ fn nothing_leaks(bench: &Bench<'_>, secrets: &[String]) {
         captured.extend(endpoints(pod));
     }
     captured.extend(processes(&pods));
-    captured.extend(command_outputs(bench));
+    captured.extend(command_outputs(bench, with_wrong_password));
     captured.extend(objects(bench));
     captured.extend(rendered(bench));
     captured.extend(files(bench));
@@ -283,11 +284,11 @@ fn processes(pods: &[Value]) -> Vec<Captured> {
 }
 
 /// Returns the output of the other subcommands, in a sidecar and under the wrapper.
-fn command_outputs(bench: &Bench<'_>) -> Vec<Captured> {
+fn command_outputs(bench: &Bench<'_>, with_wrong_password: &str) -> Vec<Captured> {
     let places = [
         ("p0", "redleader", "/redleader"),
         ("p1", "app", "/run/redleader/bin/redleader"),
-        ("p10", "redleader", "/redleader"),
+        (with_wrong_password, "redleader", "/redleader"),
     ];
     let mut captured = Vec::new();
     for (instance, container, program) in places {

@@ -47,6 +47,13 @@ fn minimal_permissions(cluster: &Cluster) {
         bench.instance(combination, &[&["mode=readiness", "replicas=2", "app.image="], &chosen[..]].concat());
     }
     let leaders: Vec<Value> = combinations.iter().map(|of| leader(&bench, of, "")).collect();
+    // A successor patches the Lease only if the first leader has created it.
+    for (_, account) in sets.iter().zip(&combinations).filter(|(bits, _)| *bits & 0b1000 != 0) {
+        eventually(&format!("{account} has created its Lease"), LONG, || {
+            let requests = account_requests(&audit::log(cluster), "k6", account);
+            requests.iter().any(|(what, code)| what == "create leases" && *code == 201).then_some(())
+        });
+    }
     // Leaders that are paused for longer than the TTL are replaced, so the new leaders have a predecessor to clear.
     leaders.iter().for_each(|pod| signal(redleader(&name(pod)), Signal::STOP));
     for (combination, before) in combinations.iter().zip(&leaders) {
