@@ -76,13 +76,11 @@ impl Listener {
                     }
                 }
             }
-            match close(listener) {
-                Ok(queued) => {
-                    for (stream, from) in queued {
-                        start(&router, self.purpose, address, stream, from).await;
-                    }
+            for accepted in close(listener) {
+                match accepted {
+                    Ok((stream, from)) => start(&router, self.purpose, address, stream, from).await,
+                    Err(err) => router.log.error(Event::AcceptFailed, address, &err, None),
                 }
-                Err(err) => router.log.error(Event::AcceptFailed, address, &err, None),
             }
         })
     }
@@ -90,15 +88,30 @@ impl Listener {
 
 /// Closes a listener, and returns the connections that have arrived since tokio last polled it. The kernel would reset
 /// them, after their clients have sent a request.
-fn close(listener: TcpListener) -> io::Result<Vec<(TcpStream, SocketAddr)>> {
-    let listener = listener.into_std()?;
-    let queued: Vec<_> = std::iter::from_fn(|| listener.accept().ok()).collect();
+fn close(listener: TcpListener) -> Vec<io::Result<(TcpStream, SocketAddr)>> {
+    let listener = match listener.into_std() {
+        Ok(listener) => listener,
+        Err(err) => return vec![Err(err)],
+    };
+    let mut queued = Vec::new();
+    loop {
+        match listener.accept() {
+            Ok(accepted) => queued.push(Ok(accepted)),
+            Err(err) if err.kind() == ErrorKind::WouldBlock => break,
+            Err(err) if err.kind() == ErrorKind::ConnectionAborted => debug!(%err, "proxy connection lost"),
+            // Another error, such as the limit of open files, would repeat.
+            Err(err) => {
+                queued.push(Err(err));
+                break;
+            }
+        }
+    }
     drop(listener);
     let register = |(stream, from): (std::net::TcpStream, SocketAddr)| {
         stream.set_nonblocking(true)?;
         Ok((TcpStream::from_std(stream)?, from))
     };
-    queued.into_iter().map(register).collect()
+    queued.into_iter().map(|accepted| accepted.and_then(register)).collect()
 }
 
 /// Waits for a slot, and starts the task of a connection that was accepted at `address`.
