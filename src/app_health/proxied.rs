@@ -49,7 +49,7 @@ struct Outage {
 }
 
 /// The task that watches the app in each leadership.
-pub struct Monitor {
+pub struct AppMonitor {
     app: ProxiedApp,
     gate: Arc<GateSwitch>,
     watch: Watch,
@@ -61,7 +61,7 @@ pub struct Monitor {
     last_ended: Option<Token>,
 }
 
-impl Monitor {
+impl AppMonitor {
     /// Creates the task.
     #[must_use]
     pub fn new(app: ProxiedApp, gate: Arc<GateSwitch>, watch: Watch, requests: Requests, pod: OwnPod) -> Self {

@@ -106,7 +106,9 @@ impl FromArgs<DoctorArgs> for DoctorConfig {
         let _ = priority::rank(&args.priority, errors);
         let measure = errors.duration_up_to("--for", Some(&args.measure), MAX_MEASURE);
         let output = output(&args.output, errors);
-        let proxy = super::proxy::settings(&args.proxy, target.as_ref().map(|target| &target.timing), errors);
+        let timing = target.as_ref().map(|target| &target.timing);
+        let routing_delay = super::proxy::routing_delay(&args.proxy, errors);
+        let proxy = super::proxy::settings(&args.proxy, timing, routing_delay, errors);
         let target = target?;
         let plugin_wait = plugin_wait(&args.target, &target);
         Some(Self { target, next, kubernetes, proxy, measure: measure?, plugin_wait, output: output? })

@@ -19,7 +19,12 @@ const MAX_TIME: Duration = Duration::from_hours(24);
 const NEEDS_PROXY: &str = "has no effect without --proxy: set both or neither";
 
 /// Returns the proxy's settings, or `None` if it is off or they are invalid.
-pub(super) fn settings(args: &ProxyArgs, timing: Option<&Timing>, errors: &mut ConfigErrors) -> Option<Settings> {
+pub(super) fn settings(
+    args: &ProxyArgs,
+    timing: Option<&Timing>,
+    routing_delay: Option<Duration>,
+    errors: &mut ConfigErrors,
+) -> Option<Settings> {
     let max = value::count(&args.proxy_max_connections).and_then(|max| match max {
         0 => Err(ValueError::TooSmall("1")),
         1..=MAX_CONNECTIONS => Ok(max as usize),
@@ -27,7 +32,6 @@ pub(super) fn settings(args: &ProxyArgs, timing: Option<&Timing>, errors: &mut C
     });
     let max_connections = errors.check("--proxy-max-connections", max);
     let drain_timeout = errors.duration_up_to("--proxy-drain-timeout", args.proxy_drain_timeout.as_deref(), MAX_TIME);
-    let routing_delay = errors.duration_up_to("--routing-delay", Some(&args.routing_delay), MAX_TIME);
     if args.proxy.is_empty() {
         for (flag, value) in [
             ("--peer-address", &args.peer_address),
@@ -57,9 +61,9 @@ pub(super) fn settings(args: &ProxyArgs, timing: Option<&Timing>, errors: &mut C
     })
 }
 
-/// Returns `--routing-delay`, which `drain --handover` also needs without the proxy. [`settings`] reports its errors.
-pub(super) fn routing_delay(args: &ProxyArgs) -> Option<Duration> {
-    value::duration(&args.routing_delay).ok()
+/// Parses `--routing-delay`, which `drain --handover` also needs without the proxy.
+pub(super) fn routing_delay(args: &ProxyArgs, errors: &mut ConfigErrors) -> Option<Duration> {
+    errors.duration_up_to("--routing-delay", Some(&args.routing_delay), MAX_TIME)
 }
 
 /// Parses `--proxy-startup-check`. A path refers to the app's first port.

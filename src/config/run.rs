@@ -71,7 +71,8 @@ impl Config {
     /// Fails with all config errors that were found.
     pub fn from_args(args: &RunArgs) -> Result<Self, ConfigError> {
         let mut errors = ConfigErrors { warnings: args.unknown_variables.clone(), ..ConfigErrors::default() };
-        let TargetParts { target, nodes, cluster } = Target::read_for_run(&args.target, &mut errors);
+        let has_child = !args.work.command.is_empty();
+        let TargetParts { target, nodes, cluster } = Target::read_for_run(&args.target, has_child, &mut errors);
         let pod = kubernetes::pod(&args.pod, &mut errors);
         let kubernetes = kubernetes::settings(&args.kubernetes, &args.target, &pod, cluster, &mut errors);
         let identity = identity(&args.identity, &pod, &mut errors);
@@ -81,7 +82,8 @@ impl Config {
         let leadership_file = app::file(&args.app, &mut errors);
         let listen = errors.check("--listen", value::listen(&args.endpoints.listen));
         let control = endpoints::control(&args.endpoints, Some(std::process::id()), &mut errors);
-        let proxy = proxy::settings(&args.proxy, timing, &mut errors);
+        let routing_delay = proxy::routing_delay(&args.proxy, &mut errors);
+        let proxy = proxy::settings(&args.proxy, timing, routing_delay, &mut errors);
         let proxied_app = proxy.as_ref().zip(app_ready.as_ref()).map(|(proxy, ready)| {
             let startup_check = proxy::startup_check(&args.proxy, proxy, &mut errors);
             app::proxied(args, ready, proxy, startup_check, &mut errors)
@@ -106,7 +108,7 @@ impl Config {
                 is_control_default: args.endpoints.control.is_none(),
                 proxy,
                 proxied_app,
-                routing_delay: proxy::routing_delay(&args.proxy)?,
+                routing_delay: routing_delay?,
                 work,
                 release_settings: nodes.pass_on(&args.target.redis, args.release_settings.clone()).ok(),
                 log,

@@ -45,9 +45,9 @@ impl Target {
         Self::read_with(args, kubernetes::cluster(&args.api, false, errors), errors)
     }
 
-    /// Reads the target for `run`, whose stdin is left to its child.
-    pub(super) fn read_for_run(args: &TargetArgs, errors: &mut ConfigErrors) -> TargetParts {
-        Self::read_with(args, kubernetes::cluster(&args.api, true, errors), errors)
+    /// Reads the target for `run`, whose stdin is left to its child, if it has one.
+    pub(super) fn read_for_run(args: &TargetArgs, has_child: bool, errors: &mut ConfigErrors) -> TargetParts {
+        Self::read_with(args, kubernetes::cluster(&args.api, has_child, errors), errors)
     }
 
     fn read_with(args: &TargetArgs, cluster: Cluster, errors: &mut ConfigErrors) -> TargetParts {

@@ -1,7 +1,7 @@
 //! The background tasks of a replica: app health checks, publishing to Kubernetes, and the leadership file.
 
 use crate::app_health;
-use crate::app_health::proxied::Monitor;
+use crate::app_health::proxied::AppMonitor;
 use crate::config::Config;
 use crate::http::Endpoints;
 use crate::kubernetes::Publishing;
@@ -29,7 +29,7 @@ impl Reporting {
             tokio::spawn(app_health::watch(ready, requests.clone(), watch.clone(), pod.clone(), has_command));
         }
         if let Some((app, proxy)) = config.proxied_app.clone().zip(proxy) {
-            tokio::spawn(Monitor::new(app, proxy.gate(), watch.clone(), requests.clone(), pod).run());
+            tokio::spawn(AppMonitor::new(app, proxy.gate(), watch.clone(), requests.clone(), pod).run());
         }
         let start_file = |path| LeadershipFile::start(path, watch.clone(), reporter.clone(), metrics.clone());
         let file = config.leadership_file.clone().map(start_file);

@@ -156,10 +156,11 @@ fn stdin(laptop: &Laptop) {
     let user = laptop.plugin("prompting", r#"read -r line || true; echo "$line $KUBERNETES_EXEC_INFO" >input; token"#);
     let file = laptop.write("prompting.kubeconfig", &laptop.kubeconfig(&user));
     let redleader = |words: &str| format!("{} {words} --lease {}", binary().display(), Account::LEASE);
-    let job = redleader("run --listen off --control off --ttl 5s") + " -- sh -c 'read -r line; echo child got $line'";
+    let sidecar = redleader("run --listen off --control off --ttl 5s");
+    let job = format!("{sidecar} -- sh -c 'read -r line; echo child got $line'");
     let shell = |script: &str| {
         let mut command = laptop.command("sh");
-        command.args(["-c", script, &job, &redleader("status --control off")]).env("KUBECONFIG", &file);
+        command.args(["-c", script, &job, &redleader("status --control off"), &sidecar]).env("KUBECONFIG", &file);
         run(script, command, LONG)
     };
     for script in [r#"echo typed | sh -c "$0""#, r#"echo typed | script -qec "$0" /dev/null"#] {
@@ -170,6 +171,12 @@ fn stdin(laptop: &Laptop) {
     assert_output(&shell(r#"echo typed | script -qec "$1" /dev/null"#), 1, &["the lock is free"]);
     let input = laptop.read("input");
     assert!(input.starts_with("typed") && input.contains(r#""interactive":true"#), "{input}");
+    // Without a child, `run` lends its terminal too. Ctrl-C ends it once the plugin has read the line.
+    shell(
+        r#"{ echo login; until grep -q login input; do sleep 0.1; done; printf '\3'; } | script -qec "$2" /dev/null"#,
+    );
+    let input = laptop.read("input");
+    assert!(input.starts_with("login") && input.contains(r#""interactive":true"#), "{input}");
 }
 
 /// Checks that no command waits for a hanging plugin beyond its timeout or a signal, or leaves it behind.
