@@ -32,7 +32,7 @@ mod wrk;
 /// A part of the page: its name on the command line, and the function that measures it.
 type Part = (&'static str, fn() -> page::Text);
 
-const PARTS: [Part; 10] = [
+const PARTS: [Part; 11] = [
     ("rounds", rounds::nearby),
     ("far", rounds::far_or_broken),
     ("hung", hung::measure),
@@ -41,6 +41,7 @@ const PARTS: [Part; 10] = [
     ("many", many::measure),
     ("readyz", readyz::measure),
     ("proxy", proxy::measure),
+    ("proxy-tcp", proxy_tcp::measure),
     ("release", release::measure),
     ("release-scripts", scripts::measure),
 ];
@@ -48,9 +49,6 @@ const PARTS: [Part; 10] = [
 fn main() {
     // Ignore the arguments that `cargo bench` adds for the standard harness.
     let wanted: Vec<String> = std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
-    if wanted == ["proxy-tcp"] {
-        return proxy_tcp::compare();
-    }
     let is_known = |word: &String| PARTS.iter().any(|(name, _)| name == word);
     if let Some(unknown) = wanted.iter().find(|word| !is_known(word)) {
         panic!("no part is called {unknown}: {:?}", PARTS.map(|(name, _)| name));

@@ -10,7 +10,7 @@ const HEAD: &str = "\
 # Benchmark results
 
 `make bench` generates this page, which compares redleader with other lock implementations and with HAProxy on one host.
-[Performance](../docs/reference/performance.md) summarises the results.
+[Performance](../docs/reference/performance.md) has the downtime that clients see.
 ";
 
 const METHOD: &str = "
