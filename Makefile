@@ -11,6 +11,7 @@ help:
 	@echo "make e2e       Test the image and charts on a local Kubernetes cluster (as root); CASES=chart- selects cases"
 	@echo "make dashboards  Check the dashboards and alerts in Chromium on real replicas, and redraw docs/pictures"
 	@echo "make soak      Run make test for hours, with every release and the tests that CI leaves out"
+	@echo "               SOAK=short keeps CI's rounds and durations"
 	@echo "make charts    Generate the alert rules and dashboards from scripts/monitoring, and repack the charts"
 	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/"
 	@echo "make arm64     Test the arm64 binary from dist/ under QEMU"

@@ -33,7 +33,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use run::Run;
 use schedule::Schedule;
-use test_support::{Rng, Scale, binary, boot_micros, figure, mutant_binary, scale, setting};
+use test_support::{Rng, Scale, binary, boot_micros, figure, mutant_binary, scale, selection, setting};
 use totals::Totals;
 
 /// The number of schedules that run concurrently.
@@ -105,7 +105,7 @@ fn seeds(in_ci: usize) -> Vec<u64> {
         return (0..count.unwrap_or(1)).map(|_| seed).collect();
     }
     let base = *BASE.get_or_init(|| {
-        let drawn = || if scale() == Scale::Ci { 1 } else { boot_micros() % 1_000_000_000 };
+        let drawn = || if selection() == Scale::Ci { 1 } else { boot_micros() % 1_000_000_000 };
         let base = number("BASE").unwrap_or_else(drawn);
         println!("all seeds are drawn from BASE={base}");
         base

@@ -17,7 +17,7 @@ const SETS: [(Flavour, usize); 4] =
 
 /// Returns the sets for a test that repeats on each. SCALE=ci takes five nodes of Redis 7.0 and three of Redis 6.2.
 pub fn sets() -> &'static [(Flavour, usize)] {
-    crate::scale().pick(&SETS[1..3], &SETS)
+    crate::selection().pick(&SETS[1..3], &SETS)
 }
 
 /// A current leadership, according to the leader's log.

@@ -76,7 +76,7 @@ pub use proxy::{Direction, Hold, Imitation, Mode, Proxy, Seen};
 pub use released::Released;
 pub use replica::{LogLine, Replica, ReplicaOptions, binary, mutant_binary, terms};
 pub use resp::Value;
-pub use rng::{Rng, Scale, scale};
+pub use rng::{Rng, Scale, scale, selection};
 pub use safety::{record_retry, record_violation, violation};
 pub use server::{Data, Flavour, Server, ServerOptions, Servers};
 pub use setup::cache;

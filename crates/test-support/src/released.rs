@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use crate::repository;
-use crate::rng::{Scale, scale};
+use crate::rng::{Scale, selection};
 
 const TABLE: &str = include_str!("../../../tests/releases.txt");
 
@@ -37,7 +37,7 @@ impl Released {
 
     /// Returns the releases whose binaries the tests run: the oldest and the newest, or all with SCALE=soak.
     pub fn tested() -> Vec<Self> {
-        match scale() {
+        match selection() {
             Scale::Ci => vec![Self::oldest(), Self::newest()],
             Scale::Soak => Self::all(),
         }

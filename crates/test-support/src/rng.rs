@@ -20,7 +20,7 @@ impl Rng {
     /// Otherwise CI derives it from the test's name, so that every run has the same inputs, and `SCALE=soak` takes it
     /// from the boot clock.
     pub fn seeded(test: &str) -> Self {
-        let drawn = || match scale() {
+        let drawn = || match selection() {
             Scale::Ci => test.bytes().fold(0, |seed: u64, byte| seed.wrapping_mul(31).wrapping_add(u64::from(byte))),
             Scale::Soak => super::boot_micros(),
         };
@@ -84,8 +84,17 @@ impl Scale {
     }
 }
 
-/// Reads the scale from the environment variable `SCALE`.
+/// Returns the scale for rounds and durations, which `SOAK=short` reduces to that of CI.
 pub fn scale() -> Scale {
+    match setting("SOAK").as_deref() {
+        None => selection(),
+        Some("short") => Scale::Ci,
+        Some(other) => panic!("SOAK must be short or unset, not {other}"),
+    }
+}
+
+/// Returns the scale for the choice of seeds, servers and releases, from the environment variable `SCALE`.
+pub fn selection() -> Scale {
     match setting("SCALE").as_deref() {
         None | Some("ci") => Scale::Ci,
         Some("soak") => Scale::Soak,

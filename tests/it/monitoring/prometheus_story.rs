@@ -18,7 +18,7 @@ use serde_json::Value as Json;
 use crate::monitoring::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS, expanded, list};
 use grafana::{DAY, HOUR, Range, View, WEEK, last_value, panel, points, reading};
 use test_support::{
-    Mode, Prometheus, Proxy, Released, Replica, ReplicaOptions, Servers, binary, eventually, scale, sum,
+    Mode, Prometheus, Proxy, Released, Replica, ReplicaOptions, Servers, binary, eventually, selection, sum,
 };
 use week::{END, OLD_OUTAGE, Snapshot};
 
@@ -31,7 +31,7 @@ const NO_REPLICAS: &str = r#"bob's "jobs\new" `id`"#;
 
 /// Returns the release that runs alongside this build. SCALE=soak takes the last one that exports no request timeout.
 fn released_replica() -> Released {
-    scale().pick(Released::newest(), Released::newest_without("timeout-metric"))
+    selection().pick(Released::newest(), Released::newest_without("timeout-metric"))
 }
 
 /// The rules and dashboards of the last release without the timeout metric. Later dashboards have fallback queries for

@@ -88,7 +88,9 @@ fn search(name: &str, bounds: Bounds, mutant: Option<Mutant>) -> SearchResult {
 /// and a leader that resigns.
 fn cases() -> [(&'static str, Bounds); 3] {
     let bounds = |horizon: u64, held, restarts, resigns| Bounds { horizon: horizon * 1000, held, restarts, resigns };
-    let [first_elections, long_leadership, resigns] = match setting("SCALE").as_deref() {
+    let is_short = setting("SOAK").as_deref() == Some("short");
+    let scale = if is_short { Some("ci".to_owned()) } else { setting("SCALE") };
+    let [first_elections, long_leadership, resigns] = match scale.as_deref() {
         None => [bounds(150, 1, 1, 0), bounds(1_300, 0, 1, 0), bounds(300, 1, 0, 1)],
         Some("ci") => [bounds(250, 2, 1, 0), bounds(2_000, 1, 1, 0), bounds(300, 1, 1, 1)],
         Some("soak") => [bounds(400, 2, 1, 0), bounds(5_000, 1, 1, 0), bounds(450, 1, 1, 1)],

@@ -67,6 +67,7 @@ pub fn seeds() -> u64 {
     match setting("SCALE").as_deref() {
         None => 100,
         Some("ci") => 4_000,
+        Some("soak") if setting("SOAK").as_deref() == Some("short") => 4_000,
         Some("soak") => 200_000,
         Some(other) => panic!("SCALE must be ci or soak, not {other}"),
     }
