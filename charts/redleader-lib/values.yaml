@@ -31,7 +31,7 @@ redis:
   tls: {enabled: false, existingSecret: "", clientCertificate: false}
 # Only the redleader chart bundles Redis nodes. With this library, set `redis.addresses`.
 nodes: {enabled: null, count: 3, existingSecret: ""}
-lease: {enabled: false, name: ""}
+lease: {enabled: null, name: ""}
 ttl: ""
 clockMargin: 10%
 renewEvery: ""

@@ -1,40 +1,6 @@
-# Every value of the chart. The table in README.md is generated from these comments.
+# Every value of the chart, by topic. The tables in README.md are generated from these comments and headings.
 
-# The routing mode: `label` (the Service selects the leader's label), `readiness` (standbys are not Ready) or `gate` (a
-# pod readiness gate). docs/guides/helm-chart.md compares them. Defaults to `label`; an existing release keeps its mode.
-mode: ""
-# The lock name. Defaults to `redleader:NAMESPACE/FULLNAME`, which is unique per release. It cannot change while
-# replicas run.
-lock: ""
-# Number of replicas. Two are enough for a fast handover, and standbys use few resources.
-replicas: 3
-# Let an autoscaler manage the replica count, like `replicas: null`. An upgrade keeps the current count.
-autoscaled: false
-# Omit the chart's default user and group IDs, because OpenShift assigns them.
-openshift: false
-# Overrides the name derived from the release and chart names.
-fullnameOverride: ""
-
-global:
-  # Registry for all images that do not name one, such as `registry.example/mirror`.
-  imageRegistry: ""
-  # Image pull Secrets in addition to `imagePullSecrets`, as names or as in a pod spec.
-  imagePullSecrets: []
-
-# Labels added to all objects and pods.
-commonLabels: {}
-# Annotations added to all objects and pods.
-commonAnnotations: {}
-
-image:
-  # The redleader image repository. Your cluster must be able to pull from it.
-  repository: redleader
-  # Image tag. Defaults to the chart's redleader version.
-  tag: ""
-  # Image digest (`sha256:…`), which overrides the tag.
-  digest: ""
-  # `Always`, `IfNotPresent` or `Never`. If empty, the Kubernetes default applies.
-  pullPolicy: ""
+## Your app
 
 app:
   # Your app's image. If empty, the pods run only redleader.
@@ -78,6 +44,39 @@ app:
     allowPrivilegeEscalation: false
     capabilities: {drop: [ALL]}
 
+## Images
+
+image:
+  # The redleader image repository. Your cluster must be able to pull from it.
+  repository: redleader
+  # Image tag. Defaults to the chart's redleader version.
+  tag: ""
+  # Image digest (`sha256:…`), which overrides the tag.
+  digest: ""
+  # `Always`, `IfNotPresent` or `Never`. If empty, the Kubernetes default applies.
+  pullPolicy: ""
+
+# Image pull Secrets, as in a pod spec.
+imagePullSecrets: []
+
+global:
+  # Registry for all images that do not name one, such as `registry.example/mirror`.
+  imageRegistry: ""
+  # Image pull Secrets in addition to `imagePullSecrets`, as names or as in a pod spec.
+  imagePullSecrets: []
+
+## Replicas and routing mode
+
+# Number of replicas. Two are enough for a fast handover, and standbys use few resources.
+replicas: 3
+# Let an autoscaler manage the replica count, like `replicas: null`. An upgrade keeps the current count.
+autoscaled: false
+# The routing mode: `label` (the Service selects the leader's label), `readiness` (standbys are not Ready) or `gate` (a
+# pod readiness gate). docs/guides/helm-chart.md compares them. Defaults to `label`; an existing release keeps its mode.
+mode: ""
+
+## Proxy
+
 proxy:
   # Route the Service through redleader's proxy, which passes requests only to the leader's app and holds them during a
   # handover. Requires a port and mode `label`. docs/guides/proxy.md describes it.
@@ -96,6 +95,56 @@ proxy:
   # Time for which a terminating pod keeps forwarding, so that Services and load balancers can remove it. Defaults to 5s.
   routingDelay: ""
 
+## Services and ingress
+
+service:
+  # The Service type.
+  type: ClusterIP
+  # The Service's port. Defaults to `app.port`.
+  port: null
+  # Extra labels of the Service.
+  labels: {}
+  # Annotations of the Service.
+  annotations: {}
+  # Extra fields of the Service spec, such as `ipFamilyPolicy` or `loadBalancerClass`.
+  spec: {}
+
+replicasService:
+  # Extra labels of the Service `NAME-replicas`, which selects all replicas and exists only with `proxy.enabled`.
+  labels: {}
+  # Annotations of that Service, such as the backend settings of an ingress controller.
+  annotations: {}
+
+ingress:
+  # Create an Ingress for the app's first port. docs/guides/high-availability.md has tested settings for Traefik.
+  enabled: false
+  # The IngressClass. Defaults to the cluster's default class.
+  className: ""
+  # Annotations of the Ingress.
+  annotations: {}
+  # The hosts. Each has a `host`, and optionally `paths` with a `path` and a `pathType`, which default to `/` and `Prefix`.
+  hosts: []
+  # The TLS certificates. Each has a `secretName` and `hosts`.
+  tls: []
+  # The Service to point to: `replicas` or `leader`. Defaults to `replicas` with `proxy.enabled`, and else to `leader`.
+  backend: ""
+
+httpRoute:
+  # Create a Gateway API HTTPRoute for the app's first port.
+  enabled: false
+  # Annotations of the HTTPRoute.
+  annotations: {}
+  # The Gateways to attach to. Each has a `name`, and optionally a `namespace` and a `sectionName`.
+  parentRefs: []
+  # The host names to match. If empty, those of the Gateway apply.
+  hostnames: []
+  # The rules, with `matches`, `filters` or `timeouts`. The chart adds the backend. Defaults to one rule for all requests.
+  rules: []
+  # The Service to point to, as in `ingress.backend`.
+  backend: ""
+
+## Process wrapper
+
 wrap:
   # Run `app.command` under `redleader run --`, so that it runs only on the leader. Use this for workers that serve no
   # requests, since readiness does not stop them.
@@ -113,37 +162,23 @@ wrap:
   # Timeout of `onElected` and of `onSteppedDown`. Defaults to half of `grace`.
   hookTimeout: ""
 
-# Preferred zones for the leader, best first, as in the Kubernetes node label `topology.kubernetes.io/zone`. Requires
-# Kubernetes 1.35, which copies that label to each pod.
-preferZones: []
+## Lock and backend
 
-appReady:
-  # Prefer replicas whose app is running, based on its first port and the pod's status. In mode `label`, a rollout also
-  # waits for the app. Disable this if the app opens its port only while it leads.
-  detect: true
-  # Campaign only while the app is healthy: `http://127.0.0.1:PORT/PATH`, `file:PATH`, or with `wrap.enabled`
-  # `exec:COMMAND`.
-  check: ""
-  # Interval and timeout of the health check. Defaults to 1s.
-  every: ""
-  # Number of consecutive failed checks after which the leader steps down. Defaults to 3.
-  failures: null
-  # Time without any leader after which a replica with an unhealthy app may lead. Defaults to 1m. A rollout waits
-  # equally long for the app's port, and the proxy for a starting app.
-  grace: ""
-
-# Write the JSON of `/leader` to this file. It needs its own directory, which is shared with the app's container.
-leadershipFile: ""
+# The lock name. Defaults to `redleader:NAMESPACE/FULLNAME`, which is unique per release. It cannot change while
+# replicas run.
+lock: ""
 
 lease:
   # Keep the lock on a Kubernetes Lease instead of on Redis nodes. docs/guides/lease-backend.md compares the backends.
-  enabled: false
-  # The Lease's name. Requires `lease.enabled`, and defaults to the name of the release's objects. To replace
-  # client-go's leader election in a rollout, use the name of its Lease.
+  # Defaults to false.
+  enabled: null
+  # The Lease's name, which defaults to the name of the release's objects. To replace client-go's leader election in a
+  # rollout, use the name of its Lease. It is ignored if `lease.enabled` is false, and rejected if that is unset.
   name: ""
 
 redis:
-  # External Redis nodes, as `HOST:PORT` or URLs without passwords. If empty, the chart runs its own; see `nodes`.
+  # External Redis nodes, as `HOST:PORT` or URLs without passwords. If empty, the chart runs its own unless
+  # `lease.enabled` is set; see `nodes`.
   addresses: []
   # The ACL user.
   username: ""
@@ -158,6 +193,12 @@ redis:
     existingSecret: ""
     # Also use `tls.crt` and `tls.key` from that Secret, for Redis nodes that require a client certificate.
     clientCertificate: false
+
+# Confirms that all replicas are stopped. Set it for a single upgrade that changes the lock name, `lease.enabled`, or
+# more than one Redis node.
+allReplicasStopped: false
+
+## Bundled Redis nodes
 
 nodes:
   # Run Redis nodes as part of the release. Defaults to true if `redis.addresses` is empty and `lease.enabled` is false.
@@ -219,130 +260,28 @@ nodes:
   # avoids it where possible.
   spread: ScheduleAnyway
 
-# The lock's TTL, which is how long a crashed leader blocks the other replicas. The other timings are derived from it.
-# The chart rejects a change that needs an intermediate step, and names that step. Defaults to 8s, or 15s on a Lease.
-ttl: ""
-# Maximum difference between clock rates.
-clockMargin: 10%
-# Interval at which the leader extends the lock. Defaults to ttl/4, or ttl/5 on a Lease.
-renewEvery: ""
-# Timeout of a request to one Redis node. Defaults to ttl/20, or ttl/5 on a Lease.
-nodeTimeout: ""
-# Time before the deadline at which work must stop if extends fail. Defaults to 3s, so that two pods are never Ready at
-# once. The default is ttl/8 in mode `label` with a TTL up to 5.5s (Lease: 10s), and with `wrap` without a port.
-grace: ""
-# Time for which a Redis node cannot vote after it restarts or is new to the lock. Defaults to ttl x (1 + clockMargin).
-quarantine: ""
-# Connection timeout, from DNS lookup to AUTH. Defaults to 1s or ttl/4, whichever is longer.
-connectTimeout: ""
-# Step down after this many failed extend rounds, even before the deadline. 0 disables the limit.
-maxFailedExtends: 0
-# Time for which a resigning leader keeps the lock after it announces its step-down, so that the Service updates first.
-# Defaults to 1.5 s in mode `label`, 3 s in the other modes, and 0 s with `proxy.enabled` or with `wrap` without a port.
-handoverDelay: ""
-# Time allowed for the app to stop. With `wrap.enabled`, redleader then kills it. With a sidecar, the kubelet kills it
-# after `terminationGracePeriodSeconds`.
-stopTimeout: 10s
-# The pod's termination grace period. The chart checks that it covers drain (5 s), stopTimeout or handoverDelay, and the
-# election's shutdown. Defaults to 30, or 40 on a Lease. With `proxy.enabled` it must cover two drain timeouts too,
-# and the default also covers the start of the successor's app.
-terminationGracePeriodSeconds: null
+## App health and leader priority
 
-publish:
-  # Publish the label `redleader.dev/role` on each pod; mode `label` turns it on.
-  label: false
-  # Publish the pod condition `redleader.dev/leader`; mode `gate` turns it on.
-  condition: false
-  # Mirror the lock to a Lease with this name, for `kubectl get lease`. If empty, no Lease is published.
-  lease: ""
-  # Publish Events on the pods when leadership begins or ends.
-  events: false
-  # Publish `controller.kubernetes.io/pod-deletion-cost`, so that a rollout or scale-down deletes standbys first and
-  # causes one handover. Defaults to `proxy.enabled`.
-  deletionCost: null
+appReady:
+  # Prefer replicas whose app is running, based on its first port and the pod's status. In mode `label`, a rollout also
+  # waits for the app. Disable this if the app opens its port only while it leads.
+  detect: true
+  # Campaign only while the app is healthy: `http://127.0.0.1:PORT/PATH`, `file:PATH`, or with `wrap.enabled`
+  # `exec:COMMAND`.
+  check: ""
+  # Interval and timeout of the health check. Defaults to 1s.
+  every: ""
+  # Number of consecutive failed checks after which the leader steps down. Defaults to 3.
+  failures: null
+  # Time without any leader after which a replica with an unhealthy app may lead. Defaults to 1m. A rollout waits
+  # equally long for the app's port, and the proxy for a starting app.
+  grace: ""
 
-service:
-  # The Service type.
-  type: ClusterIP
-  # The Service's port. Defaults to `app.port`.
-  port: null
-  # Extra labels of the Service.
-  labels: {}
-  # Annotations of the Service.
-  annotations: {}
-  # Extra fields of the Service spec, such as `ipFamilyPolicy` or `loadBalancerClass`.
-  spec: {}
+# Preferred zones for the leader, best first, as in the Kubernetes node label `topology.kubernetes.io/zone`. Requires
+# Kubernetes 1.35, which copies that label to each pod.
+preferZones: []
 
-replicasService:
-  # Extra labels of the Service `NAME-replicas`, which selects all replicas and exists only with `proxy.enabled`.
-  labels: {}
-  # Annotations of that Service, such as the backend settings of an ingress controller.
-  annotations: {}
-
-ingress:
-  # Create an Ingress for the app's first port. docs/guides/high-availability.md has tested settings for Traefik.
-  enabled: false
-  # The IngressClass. Defaults to the cluster's default class.
-  className: ""
-  # Annotations of the Ingress.
-  annotations: {}
-  # The hosts. Each has a `host`, and optionally `paths` with a `path` and a `pathType`, which default to `/` and `Prefix`.
-  hosts: []
-  # The TLS certificates. Each has a `secretName` and `hosts`.
-  tls: []
-  # The Service to point to: `replicas` or `leader`. Defaults to `replicas` with `proxy.enabled`, and else to `leader`.
-  backend: ""
-
-httpRoute:
-  # Create a Gateway API HTTPRoute for the app's first port.
-  enabled: false
-  # Annotations of the HTTPRoute.
-  annotations: {}
-  # The Gateways to attach to. Each has a `name`, and optionally a `namespace` and a `sectionName`.
-  parentRefs: []
-  # The host names to match. If empty, those of the Gateway apply.
-  hostnames: []
-  # The rules, with `matches`, `filters` or `timeouts`. The chart adds the backend. Defaults to one rule for all requests.
-  rules: []
-  # The Service to point to, as in `ingress.backend`.
-  backend: ""
-
-rbac:
-  # Create and bind the Roles that publishing and the hooks need.
-  create: true
-  # Extra rules for the pods' Role, for an app that calls the API server itself.
-  rules: []
-
-serviceAccount:
-  # Create a service account for the pods.
-  create: true
-  # The service account's name. Defaults to the release's full name, or to `default` if none is created.
-  name: ""
-  # Extra labels of the service account.
-  labels: {}
-  # Annotations of the service account.
-  annotations: {}
-
-pdb:
-  # Create a PodDisruptionBudget with `maxUnavailable: 1`. Defaults to true in mode `label` with two or more replicas.
-  # It is rejected if only the leader is Ready, because it would block every drain.
-  enabled: null
-
-networkPolicy:
-  # Allow only the replicas to reach the chart's own Redis nodes, and only the sources below to reach redleader's port.
-  # The app's ports and proxy ports stay open, and only the replicas may reach the proxy's peer port.
-  enabled: false
-  # Sources outside the pod that may read metrics and `/leader`, as `from` in a NetworkPolicy. If empty, all are
-  # allowed.
-  from: []
-  # Additional sources that may reach the chart's Redis nodes, such as apps that share them, as `from` in a
-  # NetworkPolicy.
-  nodesFrom: []
-
-admissionPolicy:
-  # Restrict the pods' service account to changing the role of its own pod and of a former leader. Creates
-  # cluster-scoped objects, and requires Kubernetes 1.30.
-  enabled: false
+## Monitoring and logs
 
 monitoring:
   podMonitor:
@@ -372,77 +311,11 @@ monitoring:
     # Create a ConfigMap for each Grafana dashboard, and a GrafanaDashboard if the operator is installed.
     enabled: false
 
-wait:
-  # Run a hook after each install and upgrade that waits until a pod of the new revision leads and is Ready. Without
-  # `rbac.create`, or with identities that are not pod names, it waits for any leader. An install also checks the
-  # namespace's quotas first.
-  enabled: true
-  # The hook's timeout. It must be longer than a rollout, and shorter than Helm's `--timeout`.
-  timeout: 4m
-
-labelLeader:
-  # Run a hook that labels the current leader before a release switches to mode `label`, so that the Service keeps
-  # reaching it. Argo CD renders without cluster access, and therefore runs the hook on every sync.
-  enabled: true
-
-errands:
-  # Labels of the hook and `helm test` pods. The defaults disable service mesh injection, because a mesh proxy can keep
-  # a Job from completing. Set both defaults to null if your Redis nodes only accept connections from the mesh.
-  podLabels: {sidecar.istio.io/inject: "false"}
-  # Annotations of the hook and `helm test` pods.
-  podAnnotations: {linkerd.io/inject: disabled}
-
-# Confirms that all replicas are stopped. Set it for a single upgrade that changes the lock name, `lease.enabled`, or
-# more than one Redis node.
-allReplicasStopped: false
-
-# The Deployment's update strategy. In mode `label`, the Kubernetes default applies. If only the leader is Ready, the
-# default replaces all pods at once, because other strategies deadlock.
-strategy: null
-# Number of old ReplicaSets that Kubernetes keeps. Defaults to 10.
-revisionHistoryLimit: null
-# The address that redleader listens on. `:PORT` means all IPv4 and IPv6 addresses.
-listen: :9797
 # The log level: `error`, `warn`, `info`, `debug` or `trace`.
 logLevel: info
-# Extra environment variables for redleader, as in a pod spec.
-extraEnv: []
-# Resources of redleader's container. With `wrap.enabled`, those of the app apply. Requests default to 10m and 16Mi. If
-# only the app has a CPU limit, this container gets one too, and its requests default to its limits. With
-# `proxy.enabled`, a memory limit of `32Mi` becomes 512Mi, and requests default to 100m and 32Mi unless the app's
-# resources are Guaranteed.
-resources:
-  requests: {}
-  limits: {memory: 32Mi}
-# The pods' security context; the default complies with Pod Security `restricted`. null omits it.
-podSecurityContext:
-  runAsNonRoot: true
-  seccompProfile: {type: RuntimeDefault}
-# The security context of redleader's container. Any user id works. null omits it.
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
-# Annotations of the Deployment.
-deploymentAnnotations: {}
-# Annotations of the replicas' pods.
-podAnnotations: {}
-# Extra labels of the replicas' pods.
-podLabels: {}
-# Extra fields for every pod spec, such as `schedulerName`, `runtimeClassName` or `dnsConfig`.
-podSpec: {}
-# Extra containers in the replicas' pods.
-extraContainers: []
-# Init containers, which run before redleader starts.
-initContainers: []
-# Image pull Secrets, as in a pod spec.
-imagePullSecrets: []
-# Extra volumes of the replicas' pods.
-volumes: []
-# Extra volume mounts of redleader's container.
-volumeMounts: []
-# Extra objects to deploy. Each item is an object or its YAML text, and its strings are evaluated as templates.
-extraObjects: []
+
+## Scheduling
+
 # Node selector of the replicas.
 nodeSelector: {}
 # Tolerations of the replicas.
@@ -454,3 +327,179 @@ affinity: {}
 topologySpreadConstraints: null
 # Priority class of the replicas.
 priorityClassName: ""
+
+## Rollouts and termination
+
+# The Deployment's update strategy. In mode `label`, the Kubernetes default applies. If only the leader is Ready, the
+# default replaces all pods at once, because other strategies deadlock.
+strategy: null
+# Number of old ReplicaSets that Kubernetes keeps. Defaults to 10.
+revisionHistoryLimit: null
+
+pdb:
+  # Create a PodDisruptionBudget with `maxUnavailable: 1`. Defaults to true in mode `label` with two or more replicas.
+  # It is rejected if only the leader is Ready, because it would block every drain.
+  enabled: null
+
+# Time for which a resigning leader keeps the lock after it announces its step-down, so that the Service updates first.
+# Defaults to 1.5 s in mode `label`, 3 s in the other modes, and 0 s with `proxy.enabled` or with `wrap` without a port.
+handoverDelay: ""
+# Time allowed for the app to stop. With `wrap.enabled`, redleader then kills it. With a sidecar, the kubelet kills it
+# after `terminationGracePeriodSeconds`.
+stopTimeout: 10s
+# The pod's termination grace period. The chart checks that it covers drain (5 s), stopTimeout or handoverDelay, and the
+# election's shutdown. Defaults to 30, or 40 on a Lease. With `proxy.enabled` it must cover two drain timeouts too,
+# and the default also covers the start of the successor's app.
+terminationGracePeriodSeconds: null
+
+## Election timing
+
+# The lock's TTL, which is how long a crashed leader blocks the other replicas. The other timings are derived from it.
+# The chart rejects a change that needs an intermediate step, and names that step. Defaults to 8s, or 15s on a Lease.
+ttl: ""
+# Maximum difference between clock rates.
+clockMargin: 10%
+# Interval at which the leader extends the lock. Defaults to ttl/4, or ttl/5 on a Lease.
+renewEvery: ""
+# Timeout of a request to one Redis node. Defaults to ttl/20, or ttl/5 on a Lease.
+nodeTimeout: ""
+# Time before the deadline at which work must stop if extends fail. Defaults to 3s, so that two pods are never Ready at
+# once. The default is ttl/8 in mode `label` with a TTL up to 5.5s (Lease: 10s), and with `wrap` without a port.
+grace: ""
+# Time for which a Redis node cannot vote after it restarts or is new to the lock. Defaults to ttl x (1 + clockMargin).
+quarantine: ""
+# Connection timeout, from DNS lookup to AUTH. Defaults to 1s or ttl/4, whichever is longer.
+connectTimeout: ""
+# Step down after this many failed extend rounds, even before the deadline. 0 disables the limit.
+maxFailedExtends: 0
+
+## Publishing the leader
+
+publish:
+  # Publish the label `redleader.dev/role` on each pod; mode `label` turns it on.
+  label: false
+  # Publish the pod condition `redleader.dev/leader`; mode `gate` turns it on.
+  condition: false
+  # Mirror the lock to a Lease with this name, for `kubectl get lease`. If empty, no Lease is published.
+  lease: ""
+  # Publish Events on the pods when leadership begins or ends.
+  events: false
+  # Publish `controller.kubernetes.io/pod-deletion-cost`, so that a rollout or scale-down deletes standbys first and
+  # causes one handover. Defaults to `proxy.enabled`.
+  deletionCost: null
+
+# Write the JSON of `/leader` to this file. It needs its own directory, which is shared with the app's container.
+leadershipFile: ""
+
+## Security and RBAC
+
+serviceAccount:
+  # Create a service account for the pods.
+  create: true
+  # The service account's name. Defaults to the release's full name, or to `default` if none is created.
+  name: ""
+  # Extra labels of the service account.
+  labels: {}
+  # Annotations of the service account.
+  annotations: {}
+
+rbac:
+  # Create and bind the Roles that publishing and the hooks need.
+  create: true
+  # Extra rules for the pods' Role, for an app that calls the API server itself.
+  rules: []
+
+networkPolicy:
+  # Allow only the replicas to reach the chart's own Redis nodes, and only `networkPolicy.from` to reach redleader's
+  # port. The app's ports and proxy ports stay open, and only the replicas may reach the proxy's peer port.
+  enabled: false
+  # Sources outside the pod that may read metrics and `/leader`, as `from` in a NetworkPolicy. If empty, all are
+  # allowed.
+  from: []
+  # Additional sources that may reach the chart's Redis nodes, such as apps that share them, as `from` in a
+  # NetworkPolicy.
+  nodesFrom: []
+
+admissionPolicy:
+  # Restrict the pods' service account to changing the role of its own pod and of a former leader. Creates
+  # cluster-scoped objects, and requires Kubernetes 1.30.
+  enabled: false
+
+# The pods' security context; the default complies with Pod Security `restricted`. null omits it.
+podSecurityContext:
+  runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
+# The security context of redleader's container. Any user id works. null omits it.
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+# Omit the chart's default user and group IDs, because OpenShift assigns them.
+openshift: false
+
+## The redleader container
+
+# Resources of redleader's container. With `wrap.enabled`, those of the app apply. Requests default to 10m and 16Mi. If
+# only the app has a CPU limit, this container gets one too, and its requests default to its limits. With
+# `proxy.enabled`, a memory limit of `32Mi` becomes 512Mi, and requests default to 100m and 32Mi unless the app's
+# resources are Guaranteed.
+resources:
+  requests: {}
+  limits: {memory: 32Mi}
+# The address that redleader listens on. `:PORT` means all IPv4 and IPv6 addresses.
+listen: :9797
+# Extra environment variables for redleader, as in a pod spec.
+extraEnv: []
+# Extra volume mounts of redleader's container.
+volumeMounts: []
+
+## Names, labels and annotations
+
+# Overrides the name derived from the release and chart names.
+fullnameOverride: ""
+# Labels added to all objects and pods.
+commonLabels: {}
+# Annotations added to all objects and pods.
+commonAnnotations: {}
+# Annotations of the Deployment.
+deploymentAnnotations: {}
+# Extra labels of the replicas' pods.
+podLabels: {}
+# Annotations of the replicas' pods.
+podAnnotations: {}
+
+## Extra containers, volumes and objects
+
+# Extra containers in the replicas' pods.
+extraContainers: []
+# Init containers, which run before redleader starts.
+initContainers: []
+# Extra volumes of the replicas' pods.
+volumes: []
+# Extra fields for every pod spec, such as `schedulerName`, `runtimeClassName` or `dnsConfig`.
+podSpec: {}
+# Extra objects to deploy. Each item is an object or its YAML text, and its strings are evaluated as templates.
+extraObjects: []
+
+## Helm hooks
+
+wait:
+  # Run a hook after each install and upgrade that waits until a pod of the new revision leads and is Ready. Without
+  # `rbac.create`, or with identities that are not pod names, it waits for any leader. An install also checks the
+  # namespace's quotas first.
+  enabled: true
+  # The hook's timeout. It must be longer than a rollout, and shorter than Helm's `--timeout`.
+  timeout: 4m
+
+labelLeader:
+  # Run a hook that labels the current leader before a release switches to mode `label`, so that the Service keeps
+  # reaching it. Argo CD renders without cluster access, and therefore runs the hook on every sync. The hook is omitted
+  # without `rbac.create`, and with `admissionPolicy.enabled` unless the chart creates the service account.
+  enabled: true
+
+errands:
+  # Labels of the hook and `helm test` pods. The defaults disable service mesh injection, because a mesh proxy can keep
+  # a Job from completing. Set both defaults to null if your Redis nodes only accept connections from the mesh.
+  podLabels: {sidecar.istio.io/inject: "false"}
+  # Annotations of the hook and `helm test` pods.
+  podAnnotations: {linkerd.io/inject: disabled}

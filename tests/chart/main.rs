@@ -1,9 +1,10 @@
-//! Consistency checks for the Helm charts: README and schema against `values.yaml`, and versions.
+//! Consistency checks for the Helm charts: README and schema against `values.yaml`, versions, and old values.
 //!
 //! `UPDATE=1 cargo test --test chart` regenerates the tables in the READMEs.
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod compatibility;
 mod monitoring;
 mod values;
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 const BEGIN: &str = "by UPDATE=1 cargo test --test chart -->\n";
 const END: &str = "<!-- end of values -->";
+const COLUMNS: &str = "| value | default | meaning |\n|---|---|---|\n";
 
 /// A chart whose README has a table of its values.
 pub(crate) struct Chart {
@@ -21,6 +22,8 @@ pub(crate) struct Entry {
     pub(crate) path: String,
     pub(crate) default: String,
     description: String,
+    /// The title of the topic that begins with this value, from a line `## Title`.
+    heading: Option<String>,
 }
 
 impl Chart {
@@ -34,9 +37,14 @@ impl Chart {
         let mut entries: Vec<Entry> = Vec::new();
         let mut parents: Vec<(usize, String)> = Vec::new();
         let mut description = String::new();
+        let mut heading = None;
         let text = self.read("values.yaml");
         let mut lines = text.lines().skip_while(|line| !line.is_empty()).peekable();
         while let Some(line) = lines.next() {
+            if let Some(title) = line.strip_prefix("## ") {
+                heading = Some(title.to_owned());
+                continue;
+            }
             let indent = line.len() - line.trim_start().len();
             if let Some(comment) = line.trim().strip_prefix("# ") {
                 let space = if description.is_empty() { "" } else { " " };
@@ -61,15 +69,25 @@ impl Chart {
                 let space = if default.is_empty() { "" } else { ", " };
                 let _ = write!(default, "{space}{}", next.trim());
             }
-            entries.push(Entry { path, default, description: std::mem::take(&mut description) });
+            entries.push(Entry {
+                path,
+                default,
+                description: std::mem::take(&mut description),
+                heading: heading.take(),
+            });
         }
         entries
     }
 
-    /// Asserts that the README's table matches the values. With `UPDATE=1`, regenerates the table.
+    /// Asserts that the README's tables match the values. With `UPDATE=1`, regenerates them.
     pub(crate) fn check_readme(&self) {
-        let mut table = String::from("| value | default | meaning |\n|---|---|---|\n");
-        for Entry { path, default, description } in self.entries() {
+        let mut table = String::new();
+        for Entry { path, default, description, heading } in self.entries() {
+            if let Some(title) = heading {
+                let _ = write!(table, "\n### {title}\n\n{COLUMNS}");
+            } else if table.is_empty() {
+                let _ = write!(table, "\n{COLUMNS}");
+            }
             assert!(!description.is_empty(), "{path} has no comment");
             let default = if default == "\"\"" { String::new() } else { format!("`{default}`") };
             let _ = writeln!(table, "| `{path}` | {default} | {} |", description.replace('|', "\\|"));
@@ -78,7 +96,7 @@ impl Chart {
         let (before, rest) = readme.split_once(BEGIN).expect("the README has the start marker");
         let (documented, after) = rest.split_once(END).expect("the README has the end marker");
         if std::env::var_os("UPDATE").is_some() {
-            let text = format!("{before}{BEGIN}\n{table}\n{END}{after}");
+            let text = format!("{before}{BEGIN}{table}\n{END}{after}");
             std::fs::write(format!("{}/README.md", self.directory), text).unwrap();
         } else {
             assert_eq!(documented.trim(), table.trim(), "regenerate with UPDATE=1 cargo test --test chart");

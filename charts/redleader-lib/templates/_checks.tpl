@@ -76,7 +76,11 @@
 
 {{/* Rejects overrides of the labels that Services select pods by. */}}
 {{- define "redleader.checkLabels" -}}
-{{- $reserved := concat (include "redleader.selectorLabels" . | fromYaml | keys) (list "redleader.dev/role" "redleader.dev/proxy") -}}
+{{- $reserved := append (include "redleader.selectorLabels" . | fromYaml | keys) "redleader.dev/role" -}}
+{{- /* While the proxy is being turned off, this label would put standbys without it into the Service of all replicas. */ -}}
+{{- if and (not .Values.proxy.enabled) (include "redleader.openProxyPorts" . | fromJsonArray) -}}
+{{- $reserved = append $reserved "redleader.dev/proxy" -}}
+{{- end -}}
 {{- range $value := list "commonLabels" "podLabels" -}}
 {{- range $key, $_ := get $.Values $value | default dict -}}
 {{- if has $key $reserved -}}

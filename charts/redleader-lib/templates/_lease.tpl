@@ -16,15 +16,18 @@
   verbs: [{{ rest . | join ", " }}]
 {{- end -}}
 
-{{/* Rejects Lease settings that would be ignored: replicas would use another lock than the elector that they replace. */}}
+{{/*
+Rejects Lease settings that would be ignored by mistake: replicas would use another lock than the elector that they
+replace. An explicit `enabled: false` is no mistake. (dict "lease" VALUES "given" VALUES_WITHOUT_DEFAULTS)
+*/}}
 {{- define "redleader.checkLeaseKeys" -}}
-{{- range $key, $value := omit . "enabled" "name" -}}
+{{- range $key, $value := omit .lease "enabled" "name" -}}
 {{- if and $value (not (hasPrefix "x-" $key)) -}}
 {{- fail (printf "lease.%s is not a known value: use lease.enabled and lease.name; the Lease is in the release's namespace" $key) -}}
 {{- end -}}
 {{- end -}}
-{{- if and .name (not .enabled) -}}
-{{- fail "lease.name is set without lease.enabled, so the lock would be on Redis nodes: set lease.enabled=true, or remove lease.name" -}}
+{{- if and .lease.name (kindIs "invalid" .given.enabled) -}}
+{{- fail "lease.name is set without lease.enabled, so the lock would be on Redis nodes: set lease.enabled=true, or lease.enabled=false to confirm that" -}}
 {{- end -}}
 {{- end -}}
 

@@ -10,6 +10,7 @@ a password.
 {{- $own := dict -}}{{- with .Files }}{{ $own = .Get "values.rules.yaml" | fromYaml }}{{ end -}}
 {{- range $own.unused }}{{ $_ := unset $values . }}{{ end -}}
 {{- $defaults := mergeOverwrite $table.defaults ($own.defaults | default dict) -}}
+{{- $givenLease := ternary $values.lease dict (kindIs "map" $values.lease) | deepCopy -}}
 {{- include "redleader.addDefaults" (dict "values" $values "defaults" $defaults "name" "") -}}
 {{- include "redleader.addRequests" $values -}}
 {{- range $rule := concat $table.rules ($own.rules | default list) -}}
@@ -19,7 +20,8 @@ a password.
 {{- end -}}
 {{- end -}}
 {{- include "redleader.checkVariables" (dict "values" $values "rules" $table.rules) -}}
-{{- include "redleader.checkLeaseKeys" $values.lease -}}
+{{- include "redleader.checkLeaseKeys" (dict "lease" $values.lease "given" $givenLease) -}}
+{{- include "redleader.markOldRequests" $values -}}
 {{- include "redleader.deriveValues" $values -}}
 {{- $_ := set . "Values" $values -}}{{- $_ := set . "RedleaderChecked" true -}}
 {{- end -}}
@@ -56,6 +58,24 @@ could not distinguish them from requests that the user set to the same amount.
 {{- end -}}
 {{- end -}}
 {{- $_ := set . "defaultRequests" $added -}}
+{{- end -}}
+
+{{/*
+Adds to `defaultRequests` those requests that come from the values.yaml of a chart before 0.4.0. As the user's own, they
+would make a Guaranteed pod Burstable.
+
+`helm upgrade --reuse-values` also keeps the old defaults under `redleader-lib`, which identifies it. The library has no
+such key in your own chart, and neither has a copy of an old values.yaml. There, only the whole unchanged default counts.
+*/}}
+{{- define "redleader.markOldRequests" -}}
+{{- $old := dict "requests" (dict "cpu" "10m" "memory" "16Mi") "limits" (dict "memory" "32Mi") -}}
+{{- $isReused := deepEqual (get . "redleader-lib" | default dict).resources $old -}}
+{{- $isCopied := and (deepEqual .resources $old) (include "redleader.isGuaranteed" (.app.resources | default dict)) -}}
+{{- range $key, $request := (.resources | default dict).requests | default dict -}}
+{{- if and (or $isReused $isCopied) (eq (toString $request) (get $old.requests $key)) -}}
+{{- $_ := set $ "defaultRequests" (append $.defaultRequests $key | uniq) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{/*

@@ -1,0 +1,85 @@
+//! Checks that values which worked with an earlier release still work.
+//!
+//! These tests need Helm, which `scripts/e2e/setup` installs, but no cluster: `cargo test --test chart -- --ignored`.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+const MAIN: &str = "charts/redleader";
+const INJECTOR: &str = "charts/redleader-injector";
+const OWN: &str = "tests/fixtures/own-chart";
+
+const APP: &str = "app.image=web,app.port=8080";
+const GUARANTEED: &str = "app.resources.limits.cpu=1,app.resources.limits.memory=1Gi";
+/// The default requests in the values.yaml of charts before 0.4.0.
+const OLD_REQUESTS: &str = "resources.requests.cpu=10m,resources.requests.memory=16Mi";
+/// The library's old defaults, which `helm upgrade --reuse-values` keeps together with the chart's own.
+const REUSED: &str = "redleader-lib.resources.requests.cpu=10m,redleader-lib.resources.requests.memory=16Mi";
+
+/// Returns the manifest with each run of whitespace as one space, or Helm's error.
+fn render(chart: &str, values: &[&str]) -> Result<String, String> {
+    let tools =
+        std::env::var_os("REDLEADER_KUBE").map_or_else(|| test_support::cache().join("kube/bin"), PathBuf::from);
+    let mut helm = Command::new(tools.join("helm"));
+    helm.args(["template", "r", chart, "--kube-version=1.37.0"]);
+    let prefix = if chart == OWN { "redleader." } else { "" };
+    for value in values.iter().flat_map(|list| list.split(',')) {
+        helm.arg(format!("--set={prefix}{value}"));
+    }
+    let output = helm.output().expect("scripts/e2e/setup has installed Helm");
+    if !output.status.success() {
+        return Err(String::from_utf8_lossy(&output.stderr).into_owned());
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn a_lease_name_is_ignored_if_the_lease_is_explicitly_disabled() {
+    for chart in [MAIN, OWN] {
+        let manifest = render(chart, &["lease.enabled=false,lease.name=shop"]).unwrap();
+        assert!(manifest.contains("REDLEADER_REDIS ") && !manifest.contains("shop"), "{manifest}");
+        let err = render(chart, &["lease.name=shop"]).unwrap_err();
+        assert!(err.contains("set lease.enabled=true"), "{err}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn old_default_requests_keep_a_pod_guaranteed() {
+    for (chart, values, cpu, memory) in [
+        (MAIN, &[REUSED][..], "100m", "32Mi"),
+        (MAIN, &[REUSED, "resources.limits.memory=64Mi"], "100m", "64Mi"),
+        (MAIN, &[REUSED, "resources.requests.cpu=200m"], "200m", "32Mi"),
+        (MAIN, &[REUSED, "proxy.enabled=true"], "500m", "512Mi"),
+        // A copy of the old values.yaml.
+        (MAIN, &[], "100m", "32Mi"),
+        (OWN, &[], "100m", "32Mi"),
+    ] {
+        let manifest = render(chart, &[&[APP, GUARANTEED, OLD_REQUESTS], values].concat()).unwrap();
+        let expected = format!("limits: cpu: {cpu} memory: {memory} requests: cpu: {cpu} memory: {memory}");
+        assert!(manifest.contains(&expected) && !manifest.contains("16Mi"), "{chart} {values:?}: {manifest}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn old_default_requests_do_not_change_the_injector() {
+    let nodes = "redis.addresses={a}";
+    assert_eq!(render(INJECTOR, &[nodes, OLD_REQUESTS, REUSED]).unwrap(), render(INJECTOR, &[nodes]).unwrap());
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn requests_that_the_user_set_to_the_old_defaults_are_not_raised_to_a_higher_limit() {
+    let manifest = render(MAIN, &[APP, GUARANTEED, OLD_REQUESTS, "resources.limits.memory=2Gi"]).unwrap();
+    assert!(manifest.contains("memory: 2Gi requests: cpu: 10m memory: 16Mi"), "{manifest}");
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn pods_may_already_have_the_proxy_label() {
+    let manifest = render(MAIN, &[APP, r"proxy.enabled=true,podLabels.redleader\.dev/proxy=on"]).unwrap();
+    // The Service over all replicas selects the chart's value.
+    assert!(manifest.contains(r#"redleader.dev/proxy: "true""#) && !manifest.contains(r#"proxy: "on""#), "{manifest}");
+}
