@@ -120,7 +120,7 @@ ALERTS = (
         expr=f"{LATE_EXTENDS} > 0.1",
         wait="5m",
         summary=f"The leader of {NAME} extends its lock late",
-        description=f"{PERCENTAGE} of the extends of {FULL_NAME} are confirmed with less than a third of the validity "
+        description=f"{PERCENTAGE} of the extends of {FULL_NAME} are confirmed with less than 30 % of the validity "
                     "left. If one is too late, the leadership ends. Check the backend's latency with `redleader "
                     "doctor`, and whether the leader gets enough CPU.",
     ),

@@ -91,7 +91,7 @@ RECORDS = (
         LATE_EXTENDS,
         per_lock('rate(redleader_extend_margin_ratio_bucket{le="0.3"}[5m])', "sum")
         + f"\n/ ({per_lock('rate(redleader_extend_margin_ratio_count[5m])', 'sum')} > 0)",
-        "The fraction of extends that were confirmed with less than a third of the validity left.",
+        "The fraction of extends that were confirmed with less than 30 % of the validity left.",
     ),
     Record(
         "namespace_lock:redleader_extend_duration_seconds:p99_rate5m",

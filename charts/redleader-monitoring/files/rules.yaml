@@ -71,7 +71,7 @@ groups:
           max by (cluster, namespace, lock) (label_replace(changes(namespace_lock:redleader_fencing_token:max[15m]), "source", "token", "", "")
           or sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (changes(redleader_transitions_total{event="elected"}[15m]) - resets(redleader_transitions_total{event="elected"}[15m]))))
 
-      # The fraction of extends that were confirmed with less than a third of the validity left.
+      # The fraction of extends that were confirmed with less than 30 % of the validity left.
       - record: namespace_lock:redleader_extends_late:ratio_rate5m
         expr: |
           sum by (cluster, namespace, lock) (rate(redleader_extend_margin_ratio_bucket{le="0.3"}[5m]))
@@ -203,7 +203,7 @@ groups:
           summary: >-
             The leader of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} extends its lock late
           description: >-
-            {{ $value | humanizePercentage }} of the extends of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} are confirmed with less than a third of the validity left. If one is too late, the leadership ends. Check the backend's latency with `redleader doctor`, and whether the leader gets enough CPU.
+            {{ $value | humanizePercentage }} of the extends of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} are confirmed with less than 30 % of the validity left. If one is too late, the leadership ends. Check the backend's latency with `redleader doctor`, and whether the leader gets enough CPU.
           runbook: docs/runbooks/RedleaderExtendMarginLow.md in the source of redleader
 
       # It waits longer than it takes to drain a Kubernetes node and start its pods elsewhere.
