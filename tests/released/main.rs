@@ -1,7 +1,7 @@
 //! Checks that code written for each release still compiles against this build.
 //!
-//! `tests/fixtures/written-for-VERSION` has each release's examples, and for each crate a file that uses every library
-//! item that rustdoc lists. Anything that is unchanged since an earlier release is left out.
+//! Each release's examples come from the Git history. `tests/fixtures/written-for-VERSION` has a file for each crate
+//! that uses every library item that rustdoc lists. Anything that is unchanged since an earlier release is left out.
 //! `UPDATE=1 cargo test --test released -- --include-ignored --test-threads=1` generates those files, and the list of
 //! modules in `tests/fixtures/written-for-releases.rs`.
 
@@ -28,6 +28,7 @@ mod written_for_releases;
 
 use std::collections::BTreeSet;
 use std::fs::read_to_string;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use test_support::Released;
@@ -80,25 +81,42 @@ fn the_whole_of_each_release_is_compiled() {
     assert_generated(Path::new("tests/fixtures/written-for-releases.rs"), &text);
 }
 
-/// Returns the lines of a Rust file without its comments, or `None` if the file does not exist.
-fn code(file: &Path) -> Option<Vec<String>> {
-    let text = read_to_string(file).ok()?;
-    Some(text.lines().filter(|line| !line.trim_start().starts_with("//")).map(str::to_owned).collect())
+/// Returns the path of each example in a source tree, and its lines without comments. A package in `examples` is left
+/// out, because it has dependencies of its own.
+fn examples(sources: &Path) -> Vec<(PathBuf, Vec<String>)> {
+    let paths = std::fs::read_dir(sources.join("examples")).unwrap().map(|entry| entry.unwrap().path());
+    let with_code = |path: PathBuf| {
+        let text = read_to_string(&path).unwrap();
+        (path, text.lines().filter(|line| !line.trim_start().starts_with("//")).map(str::to_owned).collect())
+    };
+    paths.filter(|path| path.extension().is_some_and(|extension| extension == "rs")).map(with_code).collect()
 }
 
-/// A released example needs a fixture copy only if this build's version of its code differs.
 #[test]
-fn the_examples_of_each_release_are_compiled_as_they_were() {
-    let mut directories = vec![PathBuf::from("examples")];
+fn the_examples_of_each_release_compile_as_they_were() {
+    // Cargo compiles this build's examples anyway.
+    let mut seen: BTreeSet<_> = examples(Path::new(".")).into_iter().map(|(_, code)| code).collect();
+    let mut modules = String::new();
     for release in Released::all() {
-        let Some(sources) = release.sources() else { return };
-        let copies = fixtures(release);
-        directories.push(copies.clone());
-        for example in std::fs::read_dir(sources.join("examples")).unwrap().map(Result::unwrap) {
-            let is_in = |directory: &PathBuf| code(&directory.join(example.file_name())) == code(&example.path());
-            assert!(directories.iter().any(is_in), "copy {} to {}", example.path().display(), copies.display());
+        let Some(sources) = release.sources() else {
+            // Write directly, because the test harness captures `eprintln!`.
+            writeln!(std::io::stderr(), "not run: examples of {} (run git fetch --unshallow)", release.name).unwrap();
+            continue;
+        };
+        let examples = examples(&sources);
+        assert!(!examples.is_empty(), "{} has no examples", release.name);
+        for (path, code) in examples {
+            if seen.insert(code) {
+                modules += &format!("#[path = {path:?}]\nmod example_{};\n", seen.len());
+            }
         }
     }
+    let list = Path::new(env!("CARGO_TARGET_TMPDIR")).join("released-examples.rs");
+    std::fs::write(&list, modules).unwrap();
+    let mut cargo = test_support::cargo();
+    cargo.args(["build", "--locked", "--test=released-examples"]).env("RELEASED_EXAMPLES", list);
+    let output = cargo.output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// Returns the rustdoc JSON of a release. It reuses the dependencies that the lints have compiled.
