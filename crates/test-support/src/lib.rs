@@ -27,6 +27,7 @@ mod http;
 mod checker;
 mod kubernetes;
 mod mariadb;
+pub mod markdown;
 mod metrics;
 mod monitor;
 mod network;

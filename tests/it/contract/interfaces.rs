@@ -1,11 +1,15 @@
-//! Compares the complete lists of public interfaces with the binary, in both directions. Any change here is breaking.
+//! Compares the public interfaces with the binary, in both directions. Any change here is breaking.
+//!
+//! The expected flags and metrics come from the reference pages, and `tests/docs.rs` checks that those are complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use test_support::{Output, ReplicaOptions, Servers, binary, eventually, figure, run};
+use crate::contract::version_skew::last_release;
+use test_support::markdown::table;
+use test_support::{Output, Replica, ReplicaOptions, Servers, TempDir, binary, eventually, figure, run};
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -83,244 +87,141 @@ fn subcommands_match_the_contract() {
     assert_eq!(redleader(&["help"]).code, 64);
 }
 
-const NODES: [(&str, &str); 9] = [
-    ("--lock", ""),
-    ("--redis", ""),
-    ("--redis-file", ""),
-    ("--redis-username", ""),
-    ("--redis-password-file", ""),
-    ("--redis-ca-file", "the system's"),
-    ("--redis-cert-file", ""),
-    ("--redis-key-file", ""),
-    ("--allow-unseen-failover", "off"),
-];
+/// Returns the flags of `run` that the help of another subcommand lists. No reference page has this in a table.
+fn shared_flags(command: &str) -> BTreeSet<String> {
+    const NODES: &str = "--redis --redis-file --redis-username --redis-password-file --redis-ca-file --redis-cert-file \
+                         --redis-key-file --allow-unseen-failover";
+    const LOCK: &str = "--lock --lease --ttl --clock-margin --node-timeout --quarantine --connect-timeout";
+    const CLUSTER: &str = "--kubeconfig --context --kube-proxy";
+    const POD: &str = "--pod-name --pod-namespace --pod-uid";
+    const ENDPOINTS: &str = "--listen --control";
+    const CHECKED: &str = "--renew-every --grace --kube-label --kube-condition --kube-events --kube-deletion-cost \
+                           --kube-lease --priority --prefer-zone --zone --proxy --peer-address";
+    let groups: &[&str] = match command {
+        "status" => &[NODES, LOCK, CLUSTER, ENDPOINTS],
+        "replicas" | "wait" => &[NODES, LOCK, CLUSTER],
+        "doctor" => &[NODES, LOCK, CLUSTER, POD, CHECKED],
+        "release-lock" => &[NODES, LOCK, CLUSTER, POD, "--identity --log-level --log-format"],
+        "label-leader" => &[CLUSTER],
+        "resign" | "drain" => &[ENDPOINTS],
+        "demo" => &[NODES],
+        _ => &[],
+    };
+    set(groups.iter().flat_map(|group| group.split(' ')))
+}
 
-const LEASE: [(&str, &str); 1] = [("--lease", "")];
-
-/// The timing flags of every command that connects to nodes. All commands validate the other timing flags, and `run`
-/// documents them.
-const TIMING: [(&str, &str); 5] = [
-    ("--ttl", "8s"),
-    ("--clock-margin", "10%"),
-    ("--node-timeout", "ttl/20"),
-    ("--quarantine", "ttl x (1 + clock margin"),
-    ("--connect-timeout", "1s or ttl/4, the longer"),
-];
-
-const ENDPOINTS: [(&str, &str); 2] = [("--listen", ":9797"), ("--control", "@redleader-PORT, the port of --listen")];
-
-/// The flags for publishing to Kubernetes. `doctor` checks the RBAC permissions that they need.
-const KUBERNETES: [(&str, &str); 11] = [
-    ("--pod-name", "POD_NAME"),
-    ("--pod-namespace", "POD_NAMESPACE"),
-    ("--pod-uid", "POD_UID"),
-    ("--kube-label", "off"),
-    ("--kube-condition", "off"),
-    ("--kube-events", "off"),
-    ("--kube-deletion-cost", "off"),
-    ("--kube-lease", ""),
-    ("--kube-proxy", ""),
-    ("--kubeconfig", "the pod's service account, else KUBECONFIG or ~/.kube/config"),
-    ("--context", "its current context"),
-];
-
-const PROXY: [(&str, &str); 6] = [
-    ("--proxy", ""),
-    ("--peer-address", ""),
-    ("--proxy-max-connections", "10000"),
-    ("--proxy-drain-timeout", "the stop timeout"),
-    ("--proxy-startup-check", ""),
-    ("--routing-delay", "5s"),
-];
-
-const RUN: [(&str, &str); 8] = [
-    ("--renew-every", "ttl/4"),
-    ("--grace", "ttl/8"),
-    ("--max-failed-extends", "0"),
-    ("--handover-delay", "0s"),
-    ("--stop-timeout", "10s"),
-    ("--identity", "the pod's name, else HOST-PID"),
-    ("--log-level", "info"),
-    ("--log-format", "auto"),
-];
-
-const OUTPUT: (&str, &str) = ("--output", "text");
-
-const WAIT: [(&str, &str); 2] = [("--workload", ""), OUTPUT];
-
-const APP: [(&str, &str); 6] = [
-    ("--app-ready", ""),
-    ("--app-detect", "off"),
-    ("--app-ready-every", "1s"),
-    ("--app-ready-failures", "3"),
-    ("--app-grace", "1m"),
-    ("--leadership-file", ""),
-];
-
-const PRIORITY: [(&str, &str); 3] = [("--priority", "high"), ("--prefer-zone", ""), ("--zone", "")];
-
-const WORK: [(&str, &str); 11] = [
-    ("--on-exit", "exit"),
-    ("--on-lost", "stop"),
-    ("--wait-at-most", ""),
-    ("--if-held", "0"),
-    ("--keep-for", ""),
-    ("--keep-after", "success"),
-    ("--stop-signal", "TERM"),
-    ("--stop-target", "all"),
-    ("--on-elected", ""),
-    ("--on-stepped-down", ""),
-    ("--hook-timeout", "grace/2"),
-];
+/// Returns the documented flags of a subcommand, in the form of [`flags`].
+fn documented_flags(command: &str) -> BTreeMap<String, (String, String)> {
+    let default = |cell: &str| match cell {
+        "none" | "required" => String::new(),
+        // `flags` reads a default up to the first closing parenthesis.
+        text => text.trim_end_matches(')').to_owned(),
+    };
+    let mut documented = BTreeMap::new();
+    for row in table("docs/reference/flags.md", "| flag | environment | default | meaning |") {
+        assert_eq!(row[1], row[0].replace("--", "REDLEADER_").replace('-', "_").to_uppercase());
+        if command == "run" || shared_flags(command).contains(&row[0]) {
+            documented.insert(row[0].clone(), (row[1].clone(), default(&row[2])));
+        }
+    }
+    // A flag that `run` lacks has no environment variable.
+    let rows = table("docs/reference/commands.md", "| command | flag | default | meaning |");
+    for row in rows.iter().filter(|row| row[0] == command) {
+        documented.insert(row[1].clone(), (String::new(), default(&row[2])));
+    }
+    if command == "demo" {
+        documented.insert("--ttl".to_owned(), (String::new(), "2s".to_owned()));
+    }
+    documented
+}
 
 #[test]
-fn flags_env_vars_and_defaults_match_the_contract() {
-    let of = |lists: &[&[(&'static str, &'static str)]]| -> Vec<(&str, &str)> { lists.concat() };
-    for (command, expected, without_variable) in [
-        ("run", of(&[&NODES, &LEASE, &TIMING, &ENDPOINTS, &RUN, &PRIORITY, &WORK, &APP, &KUBERNETES, &PROXY]), &[][..]),
-        (
-            "status",
-            of(&[&NODES, &LEASE, &TIMING, &ENDPOINTS, &KUBERNETES[8..], &[OUTPUT, ("--watch", "")]]),
-            &["--output", "--watch"],
-        ),
-        ("replicas", of(&[&NODES, &LEASE, &TIMING, &KUBERNETES[8..], &[OUTPUT]]), &["--output"]),
-        (
-            "doctor",
-            // `doctor` also checks the leader's timing.
-            of(&[
-                &NODES,
-                &LEASE,
-                &TIMING,
-                &RUN[..2],
-                &KUBERNETES,
-                &PRIORITY,
-                &PROXY[..2],
-                &[("--next", ""), ("--for", "2s"), ("--output", "text")],
-            ]),
-            &["--next", "--for", "--output"],
-        ),
-        (
-            "wait",
-            of(&[&NODES, &LEASE, &TIMING, &KUBERNETES[8..], &[("--for", "leader"), ("--timeout", "60s")], &WAIT]),
-            &["--for", "--timeout", "--workload", "--output"],
-        ),
-        (
-            "label-leader",
-            of(&[&KUBERNETES[8..], &[("--selector", ""), ("--timeout", "30s"), OUTPUT]]),
-            &["--selector", "--timeout", "--output"],
-        ),
-        (
-            "resign",
-            of(&[&ENDPOINTS, &[("--for", ""), ("--to", ""), ("--timeout", ""), OUTPUT]]),
-            &["--for", "--to", "--timeout", "--output"],
-        ),
-        (
-            "drain",
-            of(&[&ENDPOINTS, &[("--undo", ""), ("--handover", ""), OUTPUT]]),
-            &["--undo", "--handover", "--output"],
-        ),
-        ("demo", of(&[&NODES[1..], &[("--ttl", "2s"), OUTPUT]]), &["--ttl", "--output"]),
-        ("install", vec![OUTPUT], &["--output"]),
-        ("completions", of(&[]), &[]),
-    ] {
-        let mut found = flags(&binary(), command);
-        for (flag, default) in expected {
-            let (variable, shown) = found.remove(flag).unwrap_or_else(|| panic!("{command} has no {flag}"));
-            assert_eq!(shown, default, "{command} {flag}");
-            let name = format!("REDLEADER_{}", flag.trim_start_matches('-').replace('-', "_").to_uppercase());
-            let expected = if without_variable.contains(&flag) { String::new() } else { name };
-            assert_eq!(variable, expected, "{command} {flag}");
-        }
-        assert!(found.is_empty(), "{command} has flags that are not in the list: {found:?}");
+fn flags_env_vars_and_defaults_match_the_reference() {
+    for command in commands(&binary()) {
+        assert_eq!(flags(&binary(), &command), documented_flags(&command), "{command}");
     }
 }
 
-/// The name, labels and type of every metric that redleader defines.
-const METRICS: [(&str, &[&str], &str); 41] = [
-    ("leader_election_master_status", &["name"], "gauge"),
-    ("redleader_acquire_attempts_total", &["lock", "outcome"], "counter"),
-    ("redleader_acquire_duration_seconds", &["lock", "outcome"], "histogram"),
-    ("redleader_app_healthy", &["lock"], "gauge"),
-    ("redleader_build_info", &["version"], "gauge"),
-    ("redleader_event_loop_lag_seconds", &[], "gauge"),
-    ("redleader_extend_attempts_total", &["lock", "outcome"], "counter"),
-    ("redleader_extend_duration_seconds", &["lock", "outcome"], "histogram"),
-    ("redleader_extend_margin_ratio", &["lock"], "histogram"),
-    ("redleader_failover_gap_seconds", &["lock"], "histogram"),
-    ("redleader_fencing_token", &["lock"], "gauge"),
-    ("redleader_higher_priorities", &["lock"], "gauge"),
-    ("redleader_holder_info", &["lock", "holder"], "gauge"),
-    ("redleader_is_leader", &["lock"], "gauge"),
-    ("redleader_last_extend_timestamp_seconds", &["lock"], "gauge"),
-    ("redleader_leader_since_timestamp_seconds", &["lock"], "gauge"),
-    ("redleader_leadership_file_errors_total", &["lock"], "counter"),
-    ("redleader_lease_expiry_timestamp_seconds", &["lock"], "gauge"),
-    ("redleader_list_mismatch", &["lock"], "gauge"),
-    ("redleader_log_lines_dropped_total", &[], "counter"),
-    ("redleader_loop_tick_age_seconds", &[], "gauge"),
-    ("redleader_node_clock_offset_seconds", &["node"], "gauge"),
-    ("redleader_node_command_duration_seconds", &["node", "op"], "histogram"),
-    ("redleader_node_errors_total", &["node", "kind"], "counter"),
-    ("redleader_node_eviction_policy_bad", &["node"], "gauge"),
-    ("redleader_node_quarantined", &["node"], "gauge"),
-    ("redleader_node_timeout_seconds", &["lock"], "gauge"),
-    ("redleader_node_up", &["node"], "gauge"),
-    ("redleader_quarantine_seconds", &["lock"], "gauge"),
-    ("redleader_quorum_reachable", &["lock"], "gauge"),
-    ("redleader_quorum_required", &["lock"], "gauge"),
-    ("redleader_release_attempts_total", &["lock", "outcome"], "counter"),
-    ("redleader_former_locks_total", &["lock", "outcome"], "counter"),
-    ("redleader_state", &["lock", "state"], "gauge"),
-    ("redleader_stepdowns_total", &["lock", "reason"], "counter"),
-    ("redleader_transitions_total", &["lock", "event"], "counter"),
-    ("process_cpu_seconds_total", &[], "counter"),
-    ("process_open_fds", &[], "gauge"),
-    ("process_resident_memory_bytes", &[], "gauge"),
-    ("process_start_time_seconds", &[], "gauge"),
-    ("process_threads", &[], "gauge"),
-];
+/// Detects a breaking change that the reference pages have followed. `compatibility` covers the other properties of
+/// flags and metrics, which all releases share.
+#[test]
+fn defaults_histograms_and_process_metrics_of_the_last_release_are_kept() {
+    let copy = TempDir::new();
+    let (last, _) = last_release(&copy);
+    for command in commands(&last) {
+        let current = flags(&binary(), &command);
+        for (flag, (_, released)) in flags(&last, &command) {
+            let (_, default) = &current[&flag];
+            // The help of 0.4.0 shows `off` for optional flags that have no default.
+            let is_kept = *default == released || released == "off" && default.is_empty();
+            assert!(is_kept, "the default of {command} {flag} was {released:?}, and is {default:?}");
+        }
+    }
 
-/// Metrics that come from the client library's process collector, or appear only after 30 seconds.
-const OPTIONAL_METRICS: [&str; 3] =
-    ["process_max_fds", "process_virtual_memory_bytes", "redleader_node_clock_rate_ratio"];
+    let servers = Servers::start(3);
+    let replicas = [("last", last), ("this", binary())].map(|(lock, binary)| start(lock, &binary, &servers));
+    let [released, current] = replicas.each_ref().map(|replica| {
+        replica.wait_elected(1, SOON);
+        let text = replica.get("/metrics").unwrap().body;
+        let mut series = BTreeSet::new();
+        for (name, mut labels) in text.lines().filter(|line| !line.starts_with('#')).map(sample) {
+            labels.remove("lock");
+            if name.ends_with("_bucket") || name.ends_with("_count") || name.starts_with("process_") {
+                series.insert((name, labels));
+            }
+        }
+        series
+    });
+    assert!(released.len() > 50, "{released:?}");
+    let removed: Vec<_> = released.difference(&current).collect();
+    assert!(removed.is_empty(), "removed series: {removed:?}");
+    let added: Vec<_> = current.difference(&released).filter(|(name, _)| name.starts_with("process_")).collect();
+    assert!(added.is_empty(), "new metrics of the client library: {added:?}");
+}
 
-const KINDS: &str = "timeout dns connect tls tls-closed auth protected-mode noperm readonly loading masterdown misconf \
-                     oom noreplicas busy clusterdown moved wrongtype database maxclients upstream sentinel unsupported \
-                     newer-state bad-state no-run-id unseen-failover same-node clock protocol unknown";
+/// Starts a replica with `--app-ready`, so that the app's health gauge exists.
+fn start(lock: &str, binary: &Path, servers: &Servers) -> Replica {
+    let options = ReplicaOptions::new(lock, "a", &servers.urls()).binary(binary.to_owned());
+    options.args(["--ttl", "1s", "--node-timeout", "200ms", "--app-ready", "file:/"]).start()
+}
 
-/// The possible values of metric labels. All of these series exist from startup.
-const LABEL_VALUES: [(&str, &str, &str); 10] = [
-    ("redleader_state", "state", "starting standby campaigning leader stepping-down draining"),
-    (
-        "redleader_stepdowns_total",
-        "reason",
-        "shutdown resign renew-timeout lost expired superseded max-failed-extends app-unhealthy child-exited hook-failed",
-    ),
-    ("redleader_transitions_total", "event", "elected stepped-down holder-changed"),
-    ("redleader_acquire_attempts_total", "outcome", "won held split quarantined outdated late no-quorum cancelled"),
-    ("redleader_extend_attempts_total", "outcome", "ok no-quorum lost"),
-    ("redleader_release_attempts_total", "outcome", "ok partial failed"),
-    ("redleader_former_locks_total", "outcome", "moved released left"),
-    ("redleader_node_errors_total", "kind", KINDS),
-    ("redleader_node_command_duration_seconds_count", "op", "connect look acquire extend release"),
-    ("redleader_holder_info", "holder", "a"),
-];
+const METRICS: &str = "docs/reference/metrics.md";
+const ALL_METRICS: &str = "| name | type | labels | meaning |";
 
-const BUCKETS: [(&str, &str); 5] = [
-    ("redleader_acquire_duration_seconds", "0.01 0.1 1 +Inf"),
-    ("redleader_extend_duration_seconds", "0.001 0.0025 0.005 0.01 0.05 0.1 0.25 0.4 1 5 +Inf"),
-    ("redleader_node_command_duration_seconds", "0.001 0.005 0.025 0.1 0.25 0.4 1 5 +Inf"),
-    ("redleader_extend_margin_ratio", "0.3 0.6 0.9 +Inf"),
-    ("redleader_failover_gap_seconds", "0.01 0.1 1 10 30 100 1000 +Inf"),
-];
+/// Returns true for a metric that needs another feature or backend, or appears only after 30 seconds.
+fn is_optional(name: &str) -> bool {
+    ["publish_", "proxy_", "foreign_holder_info", "node_clock_rate_ratio"]
+        .iter()
+        .any(|prefix| name.starts_with(&format!("redleader_{prefix}")))
+}
+
+/// Returns the metric, the name and the documented values of labels. All of these series exist from startup.
+fn documented_label_values() -> [(&'static str, &'static str, BTreeSet<String>); 9] {
+    let cell = |header: &str, key: &str, column: usize| {
+        let row = table(METRICS, header).into_iter().find(|row| row[0].replace('`', "") == key);
+        row.unwrap_or_else(|| panic!("{METRICS} has no row {key}"))[column].clone()
+    };
+    let listed = |label: &str| set(cell("| label | values |", label, 1).split("`, `"));
+    let first_cells = |header: &str| set(table(METRICS, header).iter().map(|row| row[0].as_str()));
+    let former_locks = "redleader_former_locks_total";
+    [
+        ("redleader_state", "state", listed("state")),
+        ("redleader_stepdowns_total", "reason", first_cells("| reason | meaning |")),
+        ("redleader_transitions_total", "event", listed("event")),
+        ("redleader_acquire_attempts_total", "outcome", listed("outcome of an acquire")),
+        ("redleader_extend_attempts_total", "outcome", listed("outcome of an extend")),
+        ("redleader_release_attempts_total", "outcome", listed("outcome of a release")),
+        (former_locks, "outcome", set(cell(ALL_METRICS, former_locks, 3).split('`').skip(1).step_by(2))),
+        ("redleader_node_errors_total", "kind", first_cells("| kind | cause |")),
+        ("redleader_node_command_duration_seconds_count", "op", listed("op")),
+    ]
+}
 
 /// The limit is sized for a fleet of a hundred locks with three replicas each.
 #[test]
 fn a_replica_with_three_nodes_has_at_most_400_series() {
     let servers = Servers::start(3);
-    let replica = ReplicaOptions::new("job", "a", &servers.urls())
-        .args(["--ttl", "1s", "--node-timeout", "200ms", "--app-ready", "file:/"])
-        .start();
+    let replica = start("job", &binary(), &servers);
     let extends = |count: f64| {
         let extended = || replica.metric("extend_attempts_total", &[("outcome", "ok")]) >= count;
         eventually("it extends", SOON, || extended().then_some(()));
@@ -349,12 +250,9 @@ pub fn sample(line: &str) -> (String, BTreeMap<String, String>) {
 }
 
 #[test]
-fn metrics_labels_and_label_values_match_the_contract() {
+fn metrics_labels_and_label_values_match_the_reference() {
     let servers = Servers::start(3);
-    // `--app-ready` is set so that the app's health gauge exists.
-    let replica = ReplicaOptions::new("job", "a", &servers.urls())
-        .args(["--ttl", "1s", "--node-timeout", "200ms", "--app-ready", "file:/"])
-        .start();
+    let replica = start("job", &binary(), &servers);
     replica.wait_elected(1, SOON);
     let text = replica.get("/metrics").unwrap().body;
     let kinds: BTreeMap<&str, &str> =
@@ -363,29 +261,34 @@ fn metrics_labels_and_label_values_match_the_contract() {
     let of = |name: &str| -> Vec<&BTreeMap<String, String>> {
         samples.iter().filter(|(found, _)| found == name).map(|(_, labels)| labels).collect()
     };
+    let values = |name: &str, label: &str| set(of(name).into_iter().map(|labels| labels[label].as_str()));
 
-    for (name, labels, kind) in METRICS {
+    let documented = table(METRICS, ALL_METRICS);
+    let buckets = table(METRICS, "| histogram | upper bounds |");
+    for row in documented.iter().filter(|row| !is_optional(&row[0])) {
+        let name = row[0].as_str();
+        let kind = row[1].as_str();
         assert_eq!(kinds.get(name), Some(&kind), "{name}");
         let base = if kind == "histogram" { format!("{name}_count") } else { name.to_owned() };
         let series = of(&base).into_iter().next().unwrap_or_else(|| panic!("{name} has no series"));
-        assert_eq!(series.keys().cloned().collect::<BTreeSet<_>>(), set(labels.iter().copied()), "{name}");
+        assert_eq!(set(series.keys().map(String::as_str)), set(row[2].split_terminator(", ")), "{name}");
         assert!(text.contains(&format!("# HELP {name} ")), "{name}");
+        if kind == "histogram" {
+            let bounds = &buckets.iter().find(|row| row[0] == name).unwrap_or_else(|| panic!("buckets of {name}"))[1];
+            assert_eq!(values(&format!("{name}_bucket"), "le"), set(bounds.split(", ").chain(["+Inf"])), "{name}");
+        }
     }
-    let listed: BTreeSet<&str> = METRICS.iter().map(|(name, ..)| *name).chain(OPTIONAL_METRICS).collect();
-    let others: Vec<&&str> = kinds.keys().filter(|name| !listed.contains(**name)).collect();
-    assert!(others.is_empty(), "metrics that are not in the list: {others:?}");
+    for name in kinds.keys().filter(|name| !name.starts_with("process_")) {
+        assert!(documented.iter().any(|row| row[0] == *name), "{name} is not in {METRICS}");
+        assert!(!is_optional(name) || name.ends_with("_rate_ratio"), "{name} is exported although its feature is off");
+    }
 
-    for (name, label, values) in LABEL_VALUES {
-        let found: BTreeSet<String> = of(name).into_iter().map(|labels| labels[label].clone()).collect();
-        assert_eq!(found, set(values.split_whitespace()), "{label} of {name}");
+    for (name, label, documented) in documented_label_values() {
+        assert_eq!(values(name, label), documented, "{label} of {name}");
     }
-    let nodes: BTreeSet<String> = of("redleader_node_up").into_iter().map(|labels| labels["node"].clone()).collect();
-    assert_eq!(nodes, servers.addresses().into_iter().collect(), "node labels are the configured addresses");
-    for (name, buckets) in BUCKETS {
-        let found: BTreeSet<String> =
-            of(&format!("{name}_bucket")).into_iter().map(|labels| labels["le"].clone()).collect();
-        assert_eq!(found, set(buckets.split_whitespace()), "{name}");
-    }
+    assert_eq!(values("redleader_holder_info", "holder"), set(["a"]));
+    let addresses = servers.addresses().into_iter().collect();
+    assert_eq!(values("redleader_node_up", "node"), addresses, "node labels are the configured addresses");
     for (name, labels) in &samples {
         for label in labels.keys() {
             // Prometheus would rename these labels, because they collide with target labels.
