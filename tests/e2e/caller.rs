@@ -1,13 +1,10 @@
 //! A client that continuously calls the Service from outside the pods, and records which pod answers.
 
 use std::collections::BTreeMap;
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
 use std::time::Duration;
 
-use crate::repeated::Repeated;
-use test_support::assert_safe;
 use test_support::wait::boot_ms;
+use test_support::{HttpClient, Repeated, assert_safe};
 
 /// Interval between calls. It is short compared with any gap that is worth reporting.
 const INTERVAL: Duration = Duration::from_millis(20);
@@ -91,8 +88,8 @@ impl Caller {
     /// Starts calling a path on one keep-alive connection, until the server closes it. Asserts nothing, because a
     /// former leader may answer on an open connection.
     pub fn keep_alive(address: &str, path: &'static str) -> Self {
-        let (address, mut kept) = (address.to_owned(), None);
-        Self::with(move || call_keep_alive(&mut kept, &address, path))
+        let mut client = HttpClient::keep_alive(address, TIMEOUT);
+        Self::with(move || call_keep_alive(&mut client, path))
     }
 
     fn with(mut call: impl FnMut() -> Option<String> + Send + 'static) -> Self {
@@ -215,58 +212,9 @@ pub fn call(address: &str) -> Option<String> {
 }
 
 /// Makes one call on the keep-alive connection, and reconnects if it was closed.
-fn call_keep_alive(kept: &mut Option<BufReader<TcpStream>>, address: &str, path: &str) -> Option<String> {
-    if let Some(mut connection) = kept.take()
-        && let Some((name, is_open)) = exchange_on(&mut connection, path)
-    {
-        *kept = is_open.then_some(connection);
-        return Some(name);
-    }
-    let stream = TcpStream::connect_timeout(&address.parse().ok()?, TIMEOUT).ok()?;
-    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
-    let mut connection = BufReader::new(stream);
-    let (name, is_open) = exchange_on(&mut connection, path)?;
-    *kept = is_open.then_some(connection);
-    Some(name)
-}
-
-/// Sends a request on an open connection. Returns the body, and true if the server keeps the connection open.
-fn exchange_on(connection: &mut BufReader<TcpStream>, path: &str) -> Option<(String, bool)> {
-    connection.get_ref().write_all(format!("GET {path} HTTP/1.1\r\nHost: web\r\n\r\n").as_bytes()).ok()?;
-    read_response(connection).ok().map(|response| (response.body, response.is_open))
-}
-
-/// An HTTP/1.1 response.
-pub struct Response {
-    /// The first line.
-    pub status_line: String,
-    /// The body.
-    pub body: String,
-    /// True if the server keeps the connection open.
-    pub is_open: bool,
-}
-
-/// Reads a response that has a Content-Length.
-pub fn read_response(connection: &mut BufReader<TcpStream>) -> io::Result<Response> {
-    let mut next_line = || {
-        let mut line = String::new();
-        match connection.read_line(&mut line)? {
-            0 => Err(io::Error::from(io::ErrorKind::UnexpectedEof)),
-            _ => Ok(line.trim().to_ascii_lowercase()),
-        }
-    };
-    let (status_line, mut length, mut is_open) = (next_line()?, 0, true);
-    loop {
-        let line = next_line()?;
-        length = line.strip_prefix("content-length: ").map_or(Ok(length), str::parse).map_err(io::Error::other)?;
-        is_open &= line != "connection: close";
-        if line.is_empty() {
-            break;
-        }
-    }
-    let mut body = vec![0; length];
-    connection.read_exact(&mut body)?;
-    Ok(Response { status_line, body: String::from_utf8_lossy(&body).into_owned(), is_open })
+fn call_keep_alive(client: &mut HttpClient, path: &str) -> Option<String> {
+    let tries = if client.is_connected() { 2 } else { 1 };
+    (0..tries).find_map(|_| client.get(path).ok()).map(|response| response.body)
 }
 
 /// Sends a GET request. Returns the status and body, or `None` on a timeout.
@@ -276,18 +224,6 @@ pub fn get(address: &str, path: &str) -> Option<(u16, String)> {
 
 /// Like [`get`], but with this timeout.
 pub fn get_within(address: &str, timeout: Duration, path: &str) -> Option<(u16, String)> {
-    exchange(address, timeout, &format!("GET {path} HTTP/1.0\r\n\r\n"))
-}
-
-/// Sends one request on a new connection. HTTP/1.0 ensures that the response is not chunked and ends with the
-/// connection.
-pub fn exchange(address: &str, timeout: Duration, request: &str) -> Option<(u16, String)> {
-    let mut stream = TcpStream::connect_timeout(&address.parse().ok()?, timeout).ok()?;
-    stream.set_read_timeout(Some(timeout)).ok()?;
-    stream.write_all(request.as_bytes()).ok()?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).ok()?;
-    let answer = String::from_utf8_lossy(&answer);
-    let (head, body) = answer.split_once("\r\n\r\n")?;
-    Some((head.split(' ').nth(1)?.parse().ok()?, body.to_owned()))
+    let response = HttpClient::new(address, timeout).get(path).ok()?;
+    Some((response.status, response.body))
 }

@@ -9,11 +9,11 @@ use std::time::Duration;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use serde_json::Value;
 
-use crate::caller::{exchange, get_within};
+use crate::caller::get_within;
 use crate::release::LONG;
 use test_support::figures::{figure, setting};
 use test_support::wait::{boot_ms, eventually};
-use test_support::{Process, Released};
+use test_support::{HttpClient, Process, Released};
 
 /// The in-cluster name of the image under test.
 pub const IMAGE: &str = "localhost/redleader:test";
@@ -153,9 +153,9 @@ impl Cluster {
     }
 
     fn send(&self, who: &str, method: &str, path: &str, kind: &str, body: &str) -> Option<(u16, String)> {
-        let head = format!("{method} {path} HTTP/1.0\r\nHost: localhost\r\n{who}\r\nContent-Type: {kind}\r\n");
-        let request = format!("{head}Content-Length: {}\r\n\r\n{body}", body.len());
-        exchange(&format!("127.0.0.1:{}", self.port), TIMEOUT, &request)
+        let mut client = HttpClient::new(&format!("127.0.0.1:{}", self.port), TIMEOUT);
+        let response = client.request(method, path, &format!("{who}\r\nContent-Type: {kind}\r\n"), body).ok()?;
+        Some((response.status, response.body))
     }
 
     /// Creates a namespace that enforces Pod Security `restricted`.

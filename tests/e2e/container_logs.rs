@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::cluster::Cluster;
-use crate::repeated::Repeated;
+use test_support::Repeated;
+use test_support::executions::{self, Execution};
 
 /// Interval between scans for new logs. It is shorter than the time that any container needs to become leader.
 const INTERVAL: Duration = Duration::from_millis(50);
@@ -21,6 +22,14 @@ pub struct ContainerLog {
     pub pod: String,
     /// The lines of both output streams.
     pub lines: Vec<String>,
+}
+
+impl ContainerLog {
+    /// Returns the requests that a server in `tests/apps` has logged. A process wrapper writes to the same log.
+    pub fn executions(&self) -> Vec<Execution> {
+        let lines = self.lines.iter().filter(|line| line.starts_with("start ") || line.starts_with("end "));
+        executions::parse(&self.pod, lines)
+    }
 }
 
 impl ContainerLogs {

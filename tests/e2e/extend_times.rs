@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::pod::{address, name, redleader};
 use crate::release::Release;
-use crate::repeated::Repeated;
+use test_support::Repeated;
 use test_support::figures::percentile;
 use test_support::wait::boot_ms;
 

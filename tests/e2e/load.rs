@@ -4,18 +4,16 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
-use std::io::{self, BufReader, Write};
-use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::caller::read_response;
 use crate::container_logs::{ContainerLog, ContainerLogs};
 use crate::release::{LONG, Release};
-use crate::repeated::Repeated;
-use test_support::assert_safe;
+use test_support::executions::{Execution, duplicated, overlapping};
+use test_support::fixed_rate::{Call, request_id};
 use test_support::wait::{boot_ms, eventually};
+use test_support::{HttpClient, Repeated, assert_safe};
 
 /// Number of callers. Half of them keep their connections.
 pub const CALLERS: usize = 8;
@@ -29,35 +27,10 @@ const MAX_WORK_MILLIS: u64 = 40;
 const GRACE_MILLIS: u64 = 3000;
 const BODY_SIZE: usize = 2000;
 
-/// The next request ID. IDs are unique in a run, so that a load ignores earlier requests in a log.
-static NEXT_ID: AtomicU64 = AtomicU64::new(0);
-
-/// One request, as its caller saw it. Times are milliseconds of the boot clock.
-struct Request {
-    id: u64,
-    sent: u64,
-    ended: u64,
-    error: Option<String>,
-}
-
-/// One execution of a request, as an app logged it. Times are microseconds of the wall clock.
-#[derive(Debug)]
-pub struct Execution<'a> {
-    /// The request's ID.
-    pub id: u64,
-    /// The pod whose app executed it.
-    pub pod: &'a str,
-    /// The fencing token, or 0 if the request did not pass a proxy.
-    pub token: u64,
-    start: u64,
-    /// Equals `start` if the app was killed before the end.
-    end: u64,
-}
-
 /// The running callers.
 pub struct Load {
     /// Each caller, and the time at which it sent its last successful request.
-    callers: Vec<(Repeated<Vec<Request>>, Arc<AtomicU64>)>,
+    callers: Vec<(Repeated<Vec<Call>>, Arc<AtomicU64>)>,
     logs: ContainerLogs,
 }
 
@@ -88,18 +61,20 @@ impl Load {
     /// Starts calling a release's Service, and returns when every caller has had a response.
     pub fn start(release: &Release<'_>, timeout: Duration) -> Self {
         let logs = ContainerLogs::start(release.cluster, &release.name, "app");
-        let address: SocketAddr = release.service().parse().expect("an address");
+        let address = release.service();
         let start = |number: usize| {
-            let mut client = Client { address, timeout, keeps_alive: number < CALLERS / 2, kept: None };
+            let new_client = if number < CALLERS / 2 { HttpClient::keep_alive } else { HttpClient::new };
+            let mut client = new_client(&address, timeout);
             let last_success = Arc::new(AtomicU64::new(0));
             let shared = Arc::clone(&last_success);
-            let requests = Repeated::start(INTERVAL, move |requests: &mut Vec<Request>| {
-                let (id, sent) = (NEXT_ID.fetch_add(1, Ordering::Relaxed), boot_ms());
-                let error = client.post(id).err().map(|err| err.to_string());
+            let requests = Repeated::start(INTERVAL, move |requests: &mut Vec<Call>| {
+                let id = request_id();
+                let sent = boot_ms();
+                let error = client.post_work(id, id * 7 % MAX_WORK_MILLIS, BODY_SIZE).err();
                 if error.is_none() {
                     shared.store(sent, Ordering::Relaxed);
                 }
-                requests.push(Request { id, sent, ended: boot_ms(), error });
+                requests.push(Call { id, sent, ended: boot_ms(), error });
             });
             (requests, last_success)
         };
@@ -119,10 +94,11 @@ impl Load {
     /// Stops calling, and compares the requests with the apps' logs. Asserts that no request ran twice.
     #[track_caller]
     pub fn finish(self) -> Tally {
-        let callers: Vec<Vec<Request>> = self.callers.into_iter().map(|(caller, _)| caller.finish()).collect();
-        let by_id: HashMap<u64, &Request> = callers.iter().flatten().map(|request| (request.id, request)).collect();
+        let callers: Vec<Vec<Call>> = self.callers.into_iter().map(|(caller, _)| caller.finish()).collect();
+        let by_id: HashMap<String, &Call> =
+            callers.iter().flatten().map(|request| (request.id.to_string(), request)).collect();
         let logs = self.logs.finish();
-        let mut executions: Vec<Execution<'_>> = logs.iter().flat_map(executions).collect();
+        let mut executions: Vec<Execution> = logs.iter().flat_map(ContainerLog::executions).collect();
         executions.retain(|execution| by_id.contains_key(&execution.id));
         let tally = Tally::new(&callers, &by_id, &executions);
         assert_safe!(tally.duplicated == 0, "requests ran twice: {tally}");
@@ -134,29 +110,26 @@ impl Load {
 }
 
 impl Tally {
-    fn new(callers: &[Vec<Request>], requests: &HashMap<u64, &Request>, executions: &[Execution<'_>]) -> Self {
+    fn new(callers: &[Vec<Call>], requests: &HashMap<String, &Call>, executions: &[Execution]) -> Self {
         let mut errors = BTreeMap::new();
         for error in requests.values().filter_map(|request| request.error.clone()) {
             *errors.entry(error).or_default() += 1;
         }
         let failures = requests.values().filter(|request| request.error.is_some());
-        let mut ids: Vec<u64> = executions.iter().map(|execution| execution.id).collect();
-        ids.sort_unstable();
-        ids.dedup();
         let successful = requests.values().filter(|request| request.error.is_none());
         let mut responses: Vec<u64> = successful.map(|request| request.ended).collect();
         responses.sort_unstable();
         let pause = responses.windows(2).map(|pair| pair[1] - pair[0]).max();
         let slowest = requests.values().map(|request| request.ended - request.sent).max();
         let overlapping = overlapping(executions);
-        let is_short = |request: &Request| request.error.is_none() && request.ended - request.sent < GRACE_MILLIS;
+        let is_short = |request: &Call| request.error.is_none() && request.ended - request.sent < GRACE_MILLIS;
         let violation = overlapping.iter().find(|execution| is_short(requests[&execution.id]));
         Self {
             requests: requests.len(),
             errors,
             outages: callers.iter().map(|requests| outages(requests)).max().unwrap_or_default(),
             first_failure: failures.map(|request| request.ended).min(),
-            duplicated: executions.len() - ids.len(),
+            duplicated: duplicated(executions).len(),
             overlapping: overlapping.len(),
             violation: violation.map(|execution| format!("{execution:?}")),
             pause: Duration::from_millis(pause.unwrap_or_default()),
@@ -187,70 +160,7 @@ impl fmt::Display for Tally {
 }
 
 /// Counts the series of consecutive failures in one caller's requests.
-fn outages(requests: &[Request]) -> usize {
+fn outages(requests: &[Call]) -> usize {
     let series = requests.chunk_by(|first, next| first.error.is_some() == next.error.is_some());
     series.filter(|series| series[0].error.is_some()).count()
-}
-
-/// Parses the lines `start ID TOKEN MICROSECONDS` and `end ID TOKEN MICROSECONDS`.
-pub fn executions(log: &ContainerLog) -> Vec<Execution<'_>> {
-    let mut all: Vec<Execution<'_>> = Vec::new();
-    for (word, numbers) in log.lines.iter().filter_map(|line| line.split_once(' ')) {
-        let numbers: Result<Vec<u64>, _> = numbers.split(' ').map(str::parse).collect();
-        let Ok(&[id, token, time]) = numbers.as_deref() else { continue };
-        if word == "start" {
-            all.push(Execution { id, pod: &log.pod, token, start: time, end: time });
-        } else if let Some(execution) = all.iter_mut().rfind(|execution| execution.id == id) {
-            execution.end = time;
-        }
-    }
-    all
-}
-
-/// Returns the executions during which another pod started one, or that ended after one with a higher token started.
-/// The token is 0 without an `http` proxy port.
-fn overlapping<'a>(executions: &'a [Execution<'a>]) -> Vec<&'a Execution<'a>> {
-    let mut sorted: Vec<&Execution<'_>> = executions.iter().collect();
-    sorted.sort_by_key(|execution| (execution.start, execution.end));
-    let mut first_starts = BTreeMap::new();
-    for execution in &sorted {
-        first_starts.entry(execution.token).or_insert(execution.start);
-    }
-    let overlaps = |(at, execution): &(usize, &&Execution<'_>)| {
-        let mut during = sorted[at + 1..].iter().take_while(|later| later.start < execution.end);
-        let mut newer = first_starts.range(execution.token + 1..).map(|(_, start)| *start);
-        during.any(|later| later.pod != execution.pod)
-            || execution.token > 0 && newer.any(|start| start < execution.end)
-    };
-    sorted.iter().enumerate().filter(overlaps).map(|(_, execution)| *execution).collect()
-}
-
-/// An HTTP client that never retries, not even on a kept connection that the server has closed.
-struct Client {
-    address: SocketAddr,
-    timeout: Duration,
-    keeps_alive: bool,
-    kept: Option<BufReader<TcpStream>>,
-}
-
-impl Client {
-    fn post(&mut self, id: u64) -> io::Result<()> {
-        let mut connection = self.kept.take().map_or_else(|| self.connect(), Ok)?;
-        let close = if self.keeps_alive { "" } else { "Connection: close\r\n" };
-        let head = format!("POST /?id={id}&ms={} HTTP/1.1\r\nHost: app\r\n{close}", id * 7 % MAX_WORK_MILLIS);
-        let request = format!("{head}Content-Length: {BODY_SIZE}\r\n\r\n{}", "x".repeat(BODY_SIZE));
-        connection.get_ref().write_all(request.as_bytes())?;
-        let response = read_response(&mut connection)?;
-        self.kept = (self.keeps_alive && response.is_open).then_some(connection);
-        if response.body == format!("{id} {BODY_SIZE}") {
-            return Ok(());
-        }
-        Err(io::Error::other(format!("{}: {}", response.status_line, response.body.trim())))
-    }
-
-    fn connect(&self) -> io::Result<BufReader<TcpStream>> {
-        let stream = TcpStream::connect_timeout(&self.address, self.timeout)?;
-        stream.set_read_timeout(Some(self.timeout))?;
-        Ok(BufReader::new(stream))
-    }
 }

@@ -14,9 +14,9 @@
 //! * `admission`: admission webhooks and policies for one namespace.
 //! * `gitops`: an install like Argo CD's, rendered without cluster access.
 //! * `typed`, `values_checker`: generated values files, and their validation.
-//! * `caller`, `poller`, `repeated`: background clients of the Service and of a replica's endpoints, and their loop.
+//! * `caller`, `poller`: background clients of the Service and of a replica's endpoints.
 //! * `load`, `endpoint_watch`: callers whose requests are checked against the apps' logs, and the Service's endpoints.
-//! * `fixed_rate`, `traefik`: callers that do not wait for each other, and the ingress controller.
+//! * `pooled_client`, `traefik`: an ordinary HTTP client for callers at a fixed rate, and the ingress controller.
 //! * `witness`, `container_logs`: the mutual exclusion check on the replicas' logs, and their collector.
 //! * `audit`: queries on the API server's audit log.
 //! * `extend_times`: the intervals at which extends reach the Redis nodes.
@@ -42,16 +42,15 @@ mod caller;
 mod cluster;
 mod container_logs;
 mod endpoint_watch;
-mod fixed_rate;
 mod foreign;
 mod gitops;
 mod load;
 mod node;
 mod pod;
 mod poller;
+mod pooled_client;
 mod release;
 mod released;
-mod repeated;
 mod extend_times;
 mod case;
 mod cases;

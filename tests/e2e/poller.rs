@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::caller::get_within;
 use crate::pod::{SLOW_TIMEOUT, endpoints, name};
-use crate::repeated::Repeated;
+use test_support::Repeated;
 use test_support::wait::boot_ms;
 
 /// Interval between requests to one pod.

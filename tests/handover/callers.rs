@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::net::TcpStream;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use test_support::{HttpConnection, Process, Response, SOON, eventually};
+use test_support::executions::Execution;
+use test_support::fixed_rate::{FixedRate, PATIENCE, request_id};
+use test_support::wait::wall_micros;
+use test_support::{HttpClient, HttpConnection, Process, Response, SOON, eventually};
 
-use super::journal::{Execution, wait_for_end, wait_for_start, wall_micros};
+use super::journal::{wait_for_end, wait_for_start};
 use super::pod::Pod;
 use super::programs::program;
 
@@ -83,6 +85,16 @@ impl Load {
     }
 }
 
+/// Starts sending to each address in turn, on a new connection for each request, and waits for the first success.
+pub fn at_fixed_rate(addresses: &[String], per_second: u64) -> FixedRate {
+    let addresses = addresses.to_vec();
+    let callers = FixedRate::start(per_second, move |position, id| {
+        HttpClient::new(&addresses[position as usize % addresses.len()], PATIENCE).post_work(id, 0, 1)
+    });
+    callers.first_success_after(0);
+    callers
+}
+
 /// One POST request. Dropping it closes its connection.
 pub struct Post {
     pub id: String,
@@ -141,8 +153,7 @@ impl Post {
 
 /// Returns a unique ID for a request that is about to be sent. Like those of the clients, it ends with the time.
 pub fn new_id() -> String {
-    static COUNT: AtomicU64 = AtomicU64::new(0);
-    format!("test-{}-{}", COUNT.fetch_add(1, Ordering::Relaxed), wall_micros())
+    format!("test-{}", request_id())
 }
 
 pub fn connect(pod: &Pod) -> HttpConnection {

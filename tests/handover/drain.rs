@@ -2,8 +2,7 @@
 
 use test_support::{SOON, figure};
 
-use crate::callers::Post;
-use crate::fixed_rate::{FixedRate, longest_wait};
+use crate::callers::{Post, at_fixed_rate};
 use crate::journal::Journal;
 use crate::pod::{Pod, Template};
 
@@ -29,7 +28,7 @@ fn resign_with_long_poll(leader: &Pod) -> u64 {
 #[ignore = "needs Go: make test"]
 fn a_long_poll_does_not_shorten_the_stop_timeout() {
     let (_nodes, [a, b]) = SAVING.pair_of(Template::start_wrapper);
-    let callers = FixedRate::start(&[a.address(), b.address()], 5);
+    let callers = at_fixed_rate(&[a.address(), b.address()], 5);
     let drain = resign_with_long_poll(&a);
     assert!(drain >= 10_000, "the default drain timeout is the stop timeout, but the drain took {drain} ms");
     // The requests have waited for both timeouts, which is longer than the TTL and either of them.
@@ -42,9 +41,9 @@ fn a_long_poll_does_not_shorten_the_stop_timeout() {
 fn the_drain_timeout_limits_the_wait_of_other_clients() {
     let template = Template { args: &["--proxy-drain-timeout", "1s"], ..SAVING };
     let (_nodes, [a, b]) = template.pair_of(Template::start_wrapper);
-    let callers = FixedRate::start(&[a.address(), b.address()], 20);
+    let callers = at_fixed_rate(&[a.address(), b.address()], 20);
     let drain = resign_with_long_poll(&a);
-    let waited = longest_wait(&callers.finish_without_failure());
+    let waited = callers.finish_without_failure().longest_wait();
     let start = b.sidecar.wait_for_message("app serving", 1, SOON).number("elapsed_ms").unwrap();
     // The election of the successor has no timer of its own, and takes less than a TTL.
     assert!((1000..1000 + template.ttl).contains(&drain), "the drain took {drain} ms");

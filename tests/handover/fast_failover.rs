@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use test_support::{ReplicaOptions, SOON, boot_ms, eventually, figure, percentile, scale, setting, stays_true};
 
-use crate::fixed_rate::FixedRate;
+use crate::callers::at_fixed_rate;
 use crate::journal::Journal;
 use crate::nodes::{lock, start_nodes};
 use crate::pod::{Pod, Ports, Template};
@@ -32,7 +32,7 @@ fn callers_are_served_within_one_and_a_half_ttls_of_a_frozen_leader() {
     for _ in 0..scale().pick(3, 50) {
         let leader = leader_of(&pods);
         let standbys: Vec<String> = pods.iter().map(Pod::address).filter(|at| *at != leader.address()).collect();
-        let callers = FixedRate::start(&standbys, 50);
+        let callers = at_fixed_rate(&standbys, 50);
         leader.sidecar.stop();
         let frozen = boot_ms();
         outages.push((callers.first_success_after(frozen) - frozen) as f64);
@@ -58,9 +58,9 @@ fn request_load_causes_no_step_down() {
     let elections =
         || pods.iter().map(|pod| pod.sidecar.metric("transitions_total", &[("event", "elected")])).sum::<f64>();
     let before = elections();
-    let callers = FixedRate::start(&pods.each_ref().map(Pod::address), 200);
+    let callers = at_fixed_rate(&pods.each_ref().map(Pod::address), 200);
     stays_true("the leader stays", Duration::from_mins(minutes), || leader.sidecar.leads());
     let calls = callers.finish_without_failure();
     assert_eq!(elections(), before);
-    figure(&format!("{minutes} minutes with a TTL of 1 s"), &format!("no step-down in {} requests", calls.len()));
+    figure(&format!("{minutes} minutes with a TTL of 1 s"), &format!("no step-down in {} requests", calls.0.len()));
 }

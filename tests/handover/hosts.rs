@@ -8,7 +8,7 @@ use test_support::{
     Nginx, Port, Process, ReplicaOptions, SOON, TempDir, boot_ms, eventually, figure, repository, scale,
 };
 
-use crate::fixed_rate::{FixedRate, longest_wait};
+use crate::callers::at_fixed_rate;
 use crate::journal::Journal;
 use crate::nodes::{lock, start_nodes};
 use crate::pod::{Pod, Ports, Template};
@@ -104,26 +104,27 @@ fn restart_all_and_kill_the_app(
     // The leader goes first, which is the order with the most handovers.
     let first = leader_of(&pods);
     pods.rotate_left(first);
-    let callers = FixedRate::start(&[port.address()], rate);
+    let callers = at_fixed_rate(&[port.address()], rate);
     pods.iter_mut().for_each(restart);
     let restarted = callers.finish_without_failure();
 
-    let callers = FixedRate::start(&[port.address()], rate);
+    let callers = at_fixed_rate(&[port.address()], rate);
     let leader = &pods[leader_of(&pods)];
     leader.kill_app();
     let killed = boot_ms();
     let outage = callers.first_success_after(killed) - killed;
+    callers.first_success_after(boot_ms());
     let calls = callers.finish();
     // A request that the app had accepted is lost with it.
-    let failed: Vec<_> = calls.iter().filter(|call| call.failure.is_some()).collect();
+    let failed: Vec<_> = calls.failures().collect();
     assert!(failed.iter().all(|call| call.sent <= killed + 50), "the app was killed at {killed}: {failed:?}");
     assert!(!leader.sidecar.leads(), "the replica has not handed over");
     Journal::check_no_overlap(&pods);
     let text = format!(
         "rolling restart: 0 of {} requests failed, longest wait {} ms; killed app: {} failed, served again after \
          {outage} ms",
-        restarted.len(),
-        longest_wait(&restarted),
+        restarted.0.len(),
+        restarted.longest_wait(),
         failed.len()
     );
     figure(name, &text);

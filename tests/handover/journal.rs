@@ -1,8 +1,9 @@
 //! The requests in the apps' logs, and the checker for their mutual exclusion.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::collections::BTreeSet;
 
+use test_support::executions::{Execution, duplicated, overlapping, parse};
+use test_support::wait::wall_micros;
 use test_support::{Checker, Line, LogLine, Process, Replica, SOON, assert_safe, boot_micros, eventually, violation};
 
 use super::pod::Pod;
@@ -20,29 +21,10 @@ enum Traffic {
     Streams,
 }
 
-/// Returns the microseconds on the wall clock, which is the only clock that all languages in `tests/apps` share.
-#[expect(clippy::disallowed_methods, reason = "the apps log this clock")]
-pub fn wall_micros() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_micros().try_into().unwrap()
-}
-
 /// Converts a time in a replica's log. The result is never too early.
 pub fn wall_of(boot_ms: u64) -> u64 {
     let now = boot_micros();
     wall_micros() - now + (boot_ms + 1) * 1000
-}
-
-/// One execution of a request by an app. Times are microseconds on the wall clock.
-#[derive(Clone, Debug)]
-pub struct Execution {
-    pub id: String,
-    pub pod: String,
-    /// The header `Redleader-Token`, or 0. For streams, [`Journal::check_streams`] fills it in.
-    pub token: u64,
-    pub sent: u64,
-    pub start: u64,
-    /// Equal to `start` while the request runs, or if the app was killed.
-    pub end: u64,
 }
 
 /// Returns the app's output, which a process wrapper passes on as its own.
@@ -53,18 +35,7 @@ fn log(pod: &Pod) -> impl Iterator<Item = Line> {
 
 /// Parses the log of a pod's app.
 pub fn executions(pod: &Pod) -> Vec<Execution> {
-    let mut all: Vec<Execution> = Vec::new();
-    for line in log(pod) {
-        let [event, id, token, at] = line.text.split(' ').collect::<Vec<_>>()[..] else { panic!("{line:?}") };
-        let (token, at) = (token.parse().unwrap(), at.parse().unwrap());
-        if event == "start" {
-            let (sent, pod) = (id.rsplit('-').next().unwrap().parse().unwrap(), pod.sidecar.identity().to_owned());
-            all.push(Execution { id: id.to_owned(), pod, token, sent, start: at, end: at });
-        } else {
-            all.iter_mut().rfind(|execution| execution.id == id).unwrap().end = at;
-        }
-    }
-    all
+    parse(pod.sidecar.identity(), log(pod).map(|line| line.text))
 }
 
 /// Waits until the app of this pod has begun a request.
@@ -175,22 +146,11 @@ impl Journal {
     }
 
     pub fn duplicated(&self) -> Vec<&Execution> {
-        let mut seen = BTreeSet::new();
-        self.0.iter().filter(|execution| !seen.insert(&execution.id)).collect()
+        duplicated(&self.0)
     }
 
-    /// Returns the requests that began while the app of another pod was working.
     pub fn overlapping(&self) -> Vec<&Execution> {
-        let mut busy_until = BTreeMap::<&str, u64>::new();
-        let mut overlapping = Vec::new();
-        for execution in &self.0 {
-            if busy_until.iter().any(|(pod, until)| *pod != execution.pod && execution.start < *until) {
-                overlapping.push(execution);
-            }
-            let until = busy_until.entry(&execution.pod).or_default();
-            *until = execution.end.max(*until);
-        }
-        overlapping
+        overlapping(&self.0)
     }
 
     pub fn contains(&self, id: &str) -> bool {

@@ -18,7 +18,6 @@ mod drain;
 mod etcd;
 mod fast_failover;
 mod faults;
-mod fixed_rate;
 mod forwarding;
 mod gate;
 mod grpc;

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use test_support::{Output, SOON, binary, boot_ms, eventually, figure, run};
 
-use crate::callers::Post;
-use crate::fixed_rate::{FixedRate, longest_wait};
+use crate::callers::{Post, at_fixed_rate};
 use crate::journal::Journal;
 use crate::nodes::start_nodes;
 use crate::pod::{Pod, Template};
@@ -29,14 +28,14 @@ fn resign_and_wait(pod: &Pod, args: &[&str]) -> Output {
 #[ignore = "needs Go: make test"]
 fn a_child_gets_no_request_until_its_startup_check_passes_after_each_election_and_restart() {
     let (_nodes, [a, b]) = LOADING.pair_of(Template::start_wrapper);
-    let callers = FixedRate::start(&[a.address(), b.address()], 20);
+    let callers = at_fixed_rate(&[a.address(), b.address()], 20);
     a.resign();
     callers.first_success_after(b.sidecar.wait_elected(1, SOON).at());
     callers.finish_without_failure();
 
     b.kill_app();
     b.sidecar.wait_for_message("program ended", 1, SOON);
-    FixedRate::start(&[a.address(), b.address()], 20).finish_without_failure();
+    at_fixed_rate(&[a.address(), b.address()], 20).finish_without_failure();
     assert_eq!(b.sidecar.logged("elected").len(), 1);
     Journal::check_no_overlap([&a, &b]);
 }
@@ -62,9 +61,9 @@ fn requests_outwait_the_hold_limit_while_a_child_has_not_opened_its_port() {
     let args = &["--stop-timeout", "100ms", "--routing-delay", "0s"];
     let template = Template { args, app_env: &[("OPEN_MS", "4000")], ..Template::DEFAULT };
     let (_nodes, [a, b]) = template.pair_of(Template::start_wrapper);
-    let calls = FixedRate::start(&[a.address(), b.address()], 20).finish_without_failure();
-    assert!(longest_wait(&calls) > 2450, "no request has outwaited the hold limit: {} ms", longest_wait(&calls));
-    figure("an app that opens its port after 4 s", &format!("0 of {} requests failed", calls.len()));
+    let calls = at_fixed_rate(&[a.address(), b.address()], 20).finish_without_failure();
+    assert!(calls.longest_wait() > 2450, "no request has outwaited the hold limit: {} ms", calls.longest_wait());
+    figure("an app that opens its port after 4 s", &format!("0 of {} requests failed", calls.0.len()));
 }
 
 #[test]

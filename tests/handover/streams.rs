@@ -5,12 +5,13 @@ use std::io::ErrorKind;
 use std::net::TcpStream;
 use std::time::Duration;
 
+use test_support::executions::Execution;
 use test_support::{SOON, assert_safe, boot_ms, eventually, figure, let_time_pass, percentile, scale};
 use tungstenite::WebSocket;
 
 use crate::callers::{Post, open_socket};
 use crate::curl::{Connection, Curl};
-use crate::journal::{Execution, Journal, STREAM_LIMIT, wait_for_end, wait_for_start, wall_of};
+use crate::journal::{Journal, STREAM_LIMIT, wait_for_end, wait_for_start, wall_of};
 use crate::pod::{NODE_JS, Pod, Template, Transport};
 
 /// The duration of a request, in milliseconds. It lies between the grace and [`STREAM_LIMIT`].

@@ -96,7 +96,7 @@ impl HttpConnection {
                 }
             }
         }
-        let length = response.header("content-length").and_then(|length| length.parse().ok()).unwrap_or(0);
+        let length = response.header("content-length").map_or(Ok(0), str::parse).map_err(io::Error::other)?;
         String::from_utf8(self.exactly(length)?).map_err(io::Error::other)
     }
 
@@ -104,6 +104,63 @@ impl HttpConnection {
         let mut bytes = vec![0; count];
         self.stream.read_exact(&mut bytes)?;
         Ok(bytes)
+    }
+}
+
+/// A client for one address. It never retries, not even on a kept connection that the server has closed.
+#[derive(Debug)]
+pub struct HttpClient {
+    address: String,
+    timeout: Duration,
+    keeps_alive: bool,
+    kept: Option<HttpConnection>,
+}
+
+impl HttpClient {
+    /// Creates a client that opens a connection for each request.
+    pub fn new(address: &str, timeout: Duration) -> Self {
+        Self { address: address.to_owned(), timeout, keeps_alive: false, kept: None }
+    }
+
+    /// Creates a client that keeps its connection until a request fails or a response has `Connection: close`.
+    pub fn keep_alive(address: &str, timeout: Duration) -> Self {
+        Self { keeps_alive: true, ..Self::new(address, timeout) }
+    }
+
+    /// Returns true if the next request reuses a connection.
+    pub fn is_connected(&self) -> bool {
+        self.kept.is_some()
+    }
+
+    /// Sends a GET request.
+    pub fn get(&mut self, path: &str) -> io::Result<Response> {
+        self.request("GET", path, "", "")
+    }
+
+    /// Sends a request with any method but HEAD. `headers` consists of whole lines, each ending in `\r\n`.
+    pub fn request(&mut self, method: &str, path: &str, headers: &str, body: &str) -> io::Result<Response> {
+        let connect = || HttpConnection::connect(&self.address, self.timeout);
+        let mut connection = self.kept.take().map_or_else(connect, Ok)?;
+        let close = if self.keeps_alive { "" } else { "Connection: close\r\n" };
+        let length = if method == "GET" { String::new() } else { format!("Content-Length: {}\r\n", body.len()) };
+        let head = format!("{method} {path} HTTP/1.1\r\nHost: {}\r\n{close}{length}{headers}\r\n", self.address);
+        connection.send((head + body).as_bytes())?;
+        let mut response = connection.read_response(false)?;
+        let closes = response.header("connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
+        if self.keeps_alive && !closes {
+            self.kept = Some(connection);
+        } else if response.header("content-length").or(response.header("transfer-encoding")).is_none() {
+            connection.stream.read_to_string(&mut response.body)?;
+        }
+        Ok(response)
+    }
+
+    /// Posts `size` bytes to a server in `tests/apps`, which works on them for `ms` milliseconds. Returns an error
+    /// unless the server confirms this ID and the whole body.
+    pub fn post_work(&mut self, id: u64, ms: u64, size: usize) -> Result<(), String> {
+        let response = self.request("POST", &format!("/?id={id}&ms={ms}"), "", &"x".repeat(size));
+        let Response { status, body, .. } = response.map_err(|err| err.to_string())?;
+        if status == 200 && body == format!("{id} {size}") { Ok(()) } else { Err(format!("{status}: {}", body.trim())) }
     }
 }
 

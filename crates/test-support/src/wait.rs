@@ -1,6 +1,6 @@
 //! The boot clock, and helpers that poll for a condition. This is the only module in which tests sleep.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use redleader::clock;
 
@@ -24,6 +24,12 @@ pub fn boot_ms() -> u64 {
 /// Returns the microseconds since boot.
 pub fn boot_micros() -> u64 {
     clock::now().as_micros()
+}
+
+/// Returns the microseconds on the wall clock, which is the only clock that all languages in `tests/apps` share.
+#[expect(clippy::disallowed_methods, reason = "the apps log this clock")]
+pub fn wall_micros() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_micros().try_into().unwrap()
 }
 
 /// Polls `poll` until it returns a value. Panics with `what` if that takes longer than `deadline`.

@@ -13,14 +13,15 @@ use super::proxy::handovers::{DELETE, EVICT, LEASE, RESIGN, ROLLOUT};
 use super::proxy::servers::settled_leader;
 use crate::case::Case;
 use crate::cluster::{Cluster, package};
-use crate::fixed_rate::{Callers, Client};
 use crate::pod::name;
+use crate::pooled_client::Client;
 use crate::release::{LONG, ONE_NODE, Release};
-use crate::repeated::Repeated;
 use crate::traefik::Traefik;
 use crate::witness::Witness;
 use apps::{App, Store};
+use test_support::Repeated;
 use test_support::figures::figure;
+use test_support::fixed_rate::FixedRate;
 use test_support::wait::eventually;
 
 pub const CASES: &[Case] = &[
@@ -165,9 +166,9 @@ fn check(mut release: Release<'_>, app: App, traefik: &Traefik) {
     assert_eq!(report.handovers, events.len(), "each event, even a rollout, has one handover: {:#?}", report.terms);
 }
 
-fn writers(store: &Store, client: &Client) -> Callers {
+fn writers(store: &Store, client: &Client) -> FixedRate {
     let store = store.clone();
-    Callers::start(client.unconnected(), RATE, move |client, id| store.write(client, id))
+    client.unconnected().at_fixed_rate(RATE, move |client, id| store.write(client, id))
 }
 
 fn settle(release: &Release<'_>) -> String {

@@ -11,11 +11,10 @@ use crate::cases::events::{LABEL, LEASE};
 use crate::cluster::Cluster;
 use crate::pod::{leads, leads_with_token, pod_named, redleader, role, slow_report, token};
 use crate::release::{LONG, Release};
-use crate::repeated::Repeated;
 use crate::witness::Witness;
-use test_support::assert_safe;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually, let_time_pass, stays_true};
+use test_support::{Repeated, assert_safe};
 
 pub const CASES: &[Case] = &[
     Case::new(

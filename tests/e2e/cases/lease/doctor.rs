@@ -9,12 +9,11 @@ use super::kubeconfig::admin_kubeconfig;
 use super::trial::concurrently;
 use crate::admission::{self, DENIAL, DeadWebhook};
 use crate::api_proxy::API_PORT;
-use crate::caller::exchange;
 use crate::cluster::Cluster;
 use crate::lease_fixture::{LeaseFixture, Side};
 use crate::release::LONG;
-use test_support::Output;
 use test_support::wait::eventually;
+use test_support::{HttpClient, Output};
 
 /// The exit codes of `doctor`.
 const WARNING: i32 = 1;
@@ -160,9 +159,9 @@ impl Drop for NoSpaceAlarm {
 
 /// Calls the maintenance API of the test cluster's etcd.
 fn etcd(method: &str, request: &Value) -> Value {
-    let body = request.to_string();
-    let request = format!("POST /v3/maintenance/{method} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-    let (status, body) = exchange("127.0.0.1:2379", LONG, &request).expect("etcd answers");
-    assert_eq!(status, 200, "{body}");
-    serde_json::from_str(&body).expect("JSON")
+    let path = format!("/v3/maintenance/{method}");
+    let response = HttpClient::new("127.0.0.1:2379", LONG).request("POST", &path, "", &request.to_string());
+    let response = response.expect("etcd answers");
+    assert_eq!(response.status, 200, "{response:?}");
+    serde_json::from_str(&response.body).expect("JSON")
 }

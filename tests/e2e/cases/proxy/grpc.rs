@@ -3,7 +3,6 @@
 //! In about one of a hundred handovers, Traefik fails a call by itself: Go's HTTP/2 client closes the body of a request
 //! that meets a GOAWAY, and then sends it on a new connection. That failure has the status 500.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -15,6 +14,7 @@ use crate::pod::name;
 use crate::release::{LONG, ONE_NODE, Release};
 use crate::traefik::Traefik;
 use crate::witness::Witness;
+use test_support::executions::{duplicated, overlapping, parse};
 use test_support::figures::figure;
 use test_support::wait::eventually;
 use test_support::{Process, assert_safe};
@@ -110,27 +110,11 @@ fn wait_served(client: &Process) -> usize {
 
 /// Asserts that no call ran twice, and that none began while the app of another pod was working.
 fn check_executions(logs: &[ContainerLog]) {
-    let mut starts = BTreeMap::new();
-    let mut events = Vec::new();
-    for log in logs {
-        for line in &log.lines {
-            let [event, id, _, at] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
-            let at: u64 = at.parse().expect("a time");
-            assert_safe!(event != "start" || starts.insert(id, at).is_none(), "{id} ran twice");
-            events.push((at, &log.pod, id));
-        }
-    }
-    events.sort_unstable();
-    let mut last_change = 0;
-    let mut changes = 0;
-    for pair in events.windows(2) {
-        let (at, pod, id) = pair[1];
-        if pod != pair[0].1 {
-            last_change = at;
-            changes += 1;
-        }
-        assert!(starts[id] >= last_change, "another pod worked while {pod} ran {id}");
-    }
+    let mut calls: Vec<_> = logs.iter().flat_map(|log| parse(&log.pod, &log.lines)).collect();
+    assert_safe!(duplicated(&calls).is_empty(), "calls ran twice: {:?}", duplicated(&calls));
+    assert!(overlapping(&calls).is_empty(), "another pod worked during {:?}", overlapping(&calls));
+    calls.sort_by_key(|call| call.start);
+    let changes = calls.windows(2).filter(|pair| pair[0].pod != pair[1].pod).count();
     assert!(changes >= 2, "the logs show {changes} handovers");
-    figure("proxy-grpc", &format!("none of {} calls ran twice or overlapped in {changes} handovers", starts.len()));
+    figure("proxy-grpc", &format!("none of {} calls ran twice or overlapped in {changes} handovers", calls.len()));
 }

@@ -1,6 +1,6 @@
 //! Crashes and lost Kubernetes nodes, as callers see them through Traefik and through kube-proxy.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::thread;
 use std::time::Duration;
 
@@ -9,17 +9,17 @@ use super::node_loss::{ONE_PER_NODE, is_placed, place_leader};
 use super::servers::{Server, post, steady};
 use crate::cases::events::{LOST, ON_SURVIVOR, wait_for_node};
 use crate::cluster::Cluster;
-use crate::container_logs::ContainerLogs;
-use crate::fixed_rate::{Callers, Client};
-use crate::load::executions;
+use crate::container_logs::{ContainerLog, ContainerLogs};
 use crate::pod::{self, name};
+use crate::pooled_client::Client;
 use crate::release::{LONG, ONE_NODE, Release};
-use crate::repeated::Repeated;
 use crate::traefik::Traefik;
 use crate::witness::Witness;
-use test_support::assert_safe;
+use test_support::executions::duplicated;
 use test_support::figures::figure;
+use test_support::fixed_rate::FixedRate;
 use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::{Repeated, assert_safe};
 
 /// Requests a second, on each route.
 const RATE: u64 = 20;
@@ -35,8 +35,8 @@ struct Subject<'a> {
 
 /// The callers of both routes during one fault.
 struct Trial {
-    through_traefik: Callers,
-    through_kube_proxy: Callers,
+    through_traefik: FixedRate,
+    through_kube_proxy: FixedRate,
     logs: ContainerLogs,
     /// The number of connections to the proxy of the pod that is about to fail, by time.
     connections: Repeated<BTreeMap<u64, usize>>,
@@ -124,8 +124,8 @@ impl Trial {
             counts.insert(boot_ms(), accepted_connections(process));
         });
         let logs = ContainerLogs::start(release.cluster, &release.name, "app");
-        let through_traefik = Callers::start(ingress, RATE, post);
-        let through_kube_proxy = Callers::start(Client::new(&release.service(), TIMEOUT), RATE, post);
+        let through_traefik = ingress.at_fixed_rate(RATE, post);
+        let through_kube_proxy = Client::new(&release.service(), TIMEOUT).at_fixed_rate(RATE, post);
         let_time_pass("Traefik applies the last endpoints, and opens its connections", Duration::from_secs(4));
         Self { through_traefik, through_kube_proxy, logs, connections }
     }
@@ -146,10 +146,9 @@ impl Trial {
         figure(&format!("{what} through kube-proxy"), &through_kube_proxy.to_string());
 
         let logs = self.logs.finish();
-        let executed: Vec<u64> = logs.iter().flat_map(executions).map(|execution| execution.id).collect();
+        let executed: Vec<_> = logs.iter().flat_map(ContainerLog::executions).collect();
         assert!(executed.len() > through_traefik.successes().count(), "{what}: the apps' logs are incomplete");
-        let distinct: BTreeSet<&u64> = executed.iter().collect();
-        assert_safe!(distinct.len() == executed.len(), "{what}: requests ran twice");
+        assert_safe!(duplicated(&executed).is_empty(), "{what}: requests ran twice");
         (through_traefik.failed() > open).then(|| format!("{what}: {summary}"))
     }
 }

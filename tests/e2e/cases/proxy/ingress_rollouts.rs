@@ -7,14 +7,14 @@ use super::handovers::{DELETE, PORT, PROXY, ROLLOUT, upgrade};
 use super::servers::{Server, post, steady};
 use super::switch::delete_leader_last;
 use crate::cluster::{Cluster, fails_with, must_succeed};
-use crate::container_logs::ContainerLogs;
-use crate::fixed_rate::{Callers, Calls, Client};
-use crate::load::executions;
+use crate::container_logs::{ContainerLog, ContainerLogs};
+use crate::pooled_client::Client;
 use crate::release::{LONG, ONE_NODE, Release, chart};
 use crate::traefik::{HOST_NAME, Traefik};
 use crate::witness::Witness;
 use test_support::assert_safe;
 use test_support::figures::figure;
+use test_support::fixed_rate::{Calls, FixedRate};
 use test_support::wait::{eventually, let_time_pass};
 
 /// Requests a second, on each route.
@@ -53,7 +53,7 @@ pub fn on_and_off(cluster: &Cluster) {
     eventually("Traefik has the route", LONG, || ingress.get("/").ok());
     fails_with(&release.put("upgrade", &chart(), &["--set", PROXY]), &["ingress.backend=leader"]);
 
-    let of_leader = Callers::start(Client::new(&release.service(), TIMEOUT), RATE, post);
+    let of_leader = Client::new(&release.service(), TIMEOUT).at_fixed_rate(RATE, post);
     let of_replicas = call_replicas_service(&release);
     delete_leader_last(&release);
     step(&mut release, &ingress, "turning the proxy on", |release| {
@@ -69,14 +69,14 @@ pub fn on_and_off(cluster: &Cluster) {
         upgrade(release, "proxy.enabled=false");
     });
     figure("both switches through the leader's Service", &of_leader.finish().to_string());
-    let of_replicas: BTreeSet<u64> = of_replicas.finish().0.iter().map(|call| call.id).collect();
+    let of_replicas: BTreeSet<String> = of_replicas.finish().0.iter().map(|call| call.id.to_string()).collect();
 
     release.uninstall();
     let report = witness.finish();
     report.assert_clean("turning the proxy on and off behind Traefik, by the logs");
     assert_eq!(report.handovers, 2, "one handover in each rollout: {:#?}", report.terms);
     let logs = logs.finish();
-    let executed: Vec<_> = logs.iter().flat_map(executions).collect();
+    let executed: Vec<_> = logs.iter().flat_map(ContainerLog::executions).collect();
     assert!(executed.iter().any(|execution| of_replicas.contains(&execution.id)), "the Service was never reached");
     for execution in executed {
         let has_led = report.terms.iter().any(|term| term.who == execution.pod);
@@ -92,10 +92,10 @@ fn move_ingress(release: &mut Release<'_>, backend: &str) {
 }
 
 /// Calls the Service over all replicas whenever it exists.
-fn call_replicas_service(release: &Release<'_>) -> Callers {
+fn call_replicas_service(release: &Release<'_>) -> FixedRate {
     let path = format!("/api/v1/namespaces/{0}/services/{0}-replicas", release.name);
     let service = release.cluster.getter(&path);
-    Callers::start(Client::new("", TIMEOUT), RATE / 4, move |_, id| {
+    FixedRate::start(RATE / 4, move |_, id| {
         let service = service().ok_or("no Service")?;
         post(&Client::new(&format!("{}:8080", service["spec"]["clusterIP"].as_str().expect("an IP")), TIMEOUT), id)
     })
@@ -103,7 +103,7 @@ fn call_replicas_service(release: &Release<'_>) -> Callers {
 
 /// Calls Traefik from before a step until the release is steady again.
 fn step(release: &mut Release<'_>, ingress: &Client, what: &str, take: impl FnOnce(&mut Release<'_>)) -> Calls {
-    let callers = Callers::start(ingress.unconnected(), RATE, post);
+    let callers = ingress.unconnected().at_fixed_rate(RATE, post);
     take(release);
     steady(release, 3);
     callers.wait_served();

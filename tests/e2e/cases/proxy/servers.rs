@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::caller::get;
 use crate::cluster::{Cluster, copy, copy_with_libraries, image, must_succeed, package, which};
-use crate::fixed_rate::Client;
 use crate::pod::{address, name, role};
+use crate::pooled_client::Client;
 use crate::release::{LONG, Release};
 use test_support::wait::eventually;
 

@@ -9,11 +9,10 @@ use super::servers::{Server, steady};
 use crate::cluster::Cluster;
 use crate::load::{CALLERS, INTERVAL, Tally};
 use crate::release::Release;
-use crate::repeated::Repeated;
 use crate::witness::Witness;
 use test_support::figures::{figure, percentile};
 use test_support::wait::boot_ms;
-use test_support::{Scale, scale};
+use test_support::{Repeated, Scale, scale};
 
 const ON: Event = ("upgrade that turns the proxy on", |release, _| {
     delete_leader_last(release);

@@ -17,8 +17,8 @@ use super::servers::{Server, post, steady};
 use crate::api_proxy::API_PORT;
 use crate::case::not_run;
 use crate::cluster::{Cluster, HOST, IMAGE, must_succeed};
-use crate::fixed_rate::{Callers, Client};
 use crate::lease_fixture::LeaseFixture;
+use crate::pooled_client::Client;
 use crate::release::LONG;
 use crate::released::{chart_of, tag};
 use crate::witness::Witness;
@@ -55,7 +55,7 @@ pub fn with_the_chart(cluster: &Cluster) {
     must_succeed("helm install", release.put("install", &chart_of(last), &[]));
     steady(&release, 3);
 
-    let callers = Callers::start(Client::new(&release.service(), LONG), 20, post);
+    let callers = Client::new(&release.service(), LONG).at_fixed_rate(20, post);
     upgrade(&mut release, &tag(IMAGE));
     let nodes = format!("statefulset/{}-nodes", release.name);
     cluster.kubectl(&["rollout", "status", "-n", &release.name, &nodes, "--timeout=3m"]);

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::sync::Once;
 
 use crate::cluster::{Cluster, copy, copy_with_libraries, image, must_succeed, script, which};
-use crate::fixed_rate::Client;
+use crate::pooled_client::Client;
 use crate::release::Release;
 
 /// An application that has a values file in examples/apps.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use test_support::wait::let_time_pass;
+use crate::wait::let_time_pass;
 
 /// A background loop that runs until it is finished or dropped.
 pub struct Repeated<S> {
