@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Arg, Command, CommandFactory};
@@ -20,6 +20,7 @@ use redleader_core::leadership::{Belief, Holder, Leadership, NodeView, State, Vo
 use redleader_core::name::{Owner, Replica};
 use redleader_core::reply::{Kind, Op};
 use redleader_core::timing::{Timing, TimingConfig};
+use test_support::markdown::table;
 
 const FLAGS: &str = "docs/reference/flags.md";
 const COMMANDS: &str = "docs/reference/commands.md";
@@ -408,22 +409,6 @@ fn by_name(page: &str, header: &str) -> BTreeMap<String, [String; 2]> {
 
 fn first_cells(page: &str, header: &str) -> Vec<String> {
     table(page, header).into_iter().map(|row| row[0].clone()).collect()
-}
-
-/// Returns the rows of all tables with this header, without the backticks around each cell.
-fn table(page: &str, header: &str) -> Vec<Vec<String>> {
-    let text = std::fs::read_to_string(Path::new(page)).unwrap();
-    let (mut rows, mut lines) = (Vec::new(), text.lines());
-    while lines.any(|line| line == header) {
-        rows.extend(lines.by_ref().skip(1).take_while(|line| line.starts_with('|')).map(cells));
-    }
-    assert!(!rows.is_empty(), "{page}: no table {header}");
-    rows
-}
-
-fn cells(row: &str) -> Vec<String> {
-    let row = row.strip_prefix('|').and_then(|row| row.strip_suffix('|')).unwrap();
-    row.split('|').map(|cell| cell.trim().trim_matches('`').to_owned()).collect()
 }
 
 /// Returns the type of every metric in `/metrics` of a leader, and of a standby behind another elector.
