@@ -42,7 +42,7 @@ release_tools() {
     from_debian cc=build-essential buildah=buildah jq=jq update-ca-certificates=ca-certificates \
         aarch64-linux-gnu-gcc=crossbuild-essential-arm64
     # The C compilers and libraries are Debian's.
-    from_conda "$toolchain" --no-deps rust-std-{x86_64,aarch64}-unknown-linux-gnu="$rust" rust="$rust"
+    from_conda "$toolchain" --no-deps rust-std-x86_64-unknown-linux-gnu="$rust" rust-src="$rust" rust="$rust"
     [ -x "$tools/cyclonedx-$cyclonedx/bin/cargo-cyclonedx" ] ||
         cargo install --quiet --locked --debug --root "$tools/cyclonedx-$cyclonedx" "cargo-cyclonedx@$cyclonedx"
 }
