@@ -212,7 +212,6 @@ const REJECTED: &[(&str, &str)] = &[
     ("proxy.routingDelay=30", "proxy.routingDelay must be a duration"),
     ("proxy.routingDelay=30s,terminationGracePeriodSeconds=46", "raise it to 71"),
     ("app.port=http", "app.port must be a port number"),
-    ("podLabels.redleader\\.dev/proxy=true", "leave it out"),
     ("proxy.protocol=grpc", "must be one of http, tcp"),
     ("listen=:9798", "such as :9799"),
     ("app.port=9797", "such as :9799"),
@@ -254,6 +253,15 @@ fn turning_off(cluster: &Cluster) {
         assert_eq!([rules.contains("9080"), rules.contains("9798")], [is_open; 2], "{rules}");
         let service = cluster.get(&format!("/api/v1/namespaces/{NAMESPACE}/services/r-redleader-replicas"));
         assert_eq!(service.is_some(), is_open, "the Service over all replicas");
+        if enabled {
+            // In the step that turns the proxy off, this label would put standbys without a proxy into that Service.
+            let labelled = format!(r"{PROXY},replicas=0,proxy.enabled=false,podLabels.redleader\.dev/proxy=on");
+            let mut helm = cluster.command("helm");
+            helm.args(["upgrade", "--no-hooks", "-n", NAMESPACE, "--set", &labelled, "r"]);
+            let output = helm.arg(chart()).output().expect("helm runs");
+            let err = String::from_utf8_lossy(&output.stderr);
+            assert!(!output.status.success() && err.contains("leave it out"), "{err}");
+        }
     }
     cluster.kubectl(&["delete", "namespace", NAMESPACE, "--wait=false"]);
 }

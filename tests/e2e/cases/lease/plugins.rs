@@ -173,7 +173,7 @@ fn stdin(laptop: &Laptop) {
     assert!(input.starts_with("typed") && input.contains(r#""interactive":true"#), "{input}");
     // Without a child, `run` lends its terminal too. Ctrl-C ends it once the plugin has read the line.
     shell(
-        r#"{ echo login; until grep -q login input; do sleep 0.1; done; printf '\3'; } | script -qec "$2" /dev/null"#,
+        r#"{ echo login; until grep -q login ~/input; do sleep 0.1; done; printf '\3'; } | script -qec "$2" /dev/null"#,
     );
     let input = laptop.read("input");
     assert!(input.starts_with("login") && input.contains(r#""interactive":true"#), "{input}");
