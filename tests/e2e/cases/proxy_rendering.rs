@@ -242,11 +242,15 @@ fn rejections(cluster: &Cluster) {
 fn turning_off(cluster: &Cluster) {
     const NAMESPACE: &str = "chart-proxy-off";
     cluster.namespace(NAMESPACE);
-    for (enabled, is_open) in [(true, true), (false, true), (false, false)] {
-        let values = format!("{PROXY},replicas=0,networkPolicy.enabled=true,proxy.enabled={enabled}");
+    let upgrade = |values: &str| {
+        let values = format!("{PROXY},replicas=0,{values}");
         let mut helm = cluster.command("helm");
         helm.args(["upgrade", "--install", "--no-hooks", "-n", NAMESPACE, "--set", &values, "r"]);
-        let notes = must_succeed("helm upgrade", helm.arg(chart()).output().expect("helm runs"));
+        helm.arg(chart()).output().expect("helm runs")
+    };
+    for (enabled, is_open) in [(true, true), (false, true), (false, false)] {
+        let output = upgrade(&format!("networkPolicy.enabled=true,proxy.enabled={enabled}"));
+        let notes = must_succeed("helm upgrade", output);
         assert_eq!(notes.contains("--set proxy.enabled=true"), !enabled, "{notes}");
         let path = format!("/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/networkpolicies/r-redleader");
         let rules = cluster.get(&path).expect("a NetworkPolicy")["spec"]["ingress"].to_string();
@@ -255,10 +259,7 @@ fn turning_off(cluster: &Cluster) {
         assert_eq!(service.is_some(), is_open, "the Service over all replicas");
         if enabled {
             // In the step that turns the proxy off, this label would put standbys without a proxy into that Service.
-            let labelled = format!(r"{PROXY},replicas=0,proxy.enabled=false,podLabels.redleader\.dev/proxy=on");
-            let mut helm = cluster.command("helm");
-            helm.args(["upgrade", "--no-hooks", "-n", NAMESPACE, "--set", &labelled, "r"]);
-            let output = helm.arg(chart()).output().expect("helm runs");
+            let output = upgrade(r"proxy.enabled=false,podLabels.redleader\.dev/proxy=on");
             let err = String::from_utf8_lossy(&output.stderr);
             assert!(!output.status.success() && err.contains("leave it out"), "{err}");
         }
