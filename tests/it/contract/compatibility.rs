@@ -104,7 +104,8 @@ fn every_exit_code_means_the_same() {
     };
     let start = |side: &str, binary: &Path, name: &str, child: &[&str]| {
         let options = ReplicaOptions::new(&format!("{name}-{side}"), side, std::slice::from_ref(&url));
-        let options = options.binary(binary.to_owned()).args(["--ttl", "1s", "--node-timeout", "200ms"]);
+        // The leaders must keep their locks while the commands below load the host.
+        let options = options.binary(binary.to_owned()).args(["--ttl", "4s", "--node-timeout", "800ms"]);
         options.args(["--on-lost", "exit"]).child(child.iter().copied()).start()
     };
     let replicas = both.each(|side, binary| {
@@ -551,14 +552,15 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
 fn each_build_reads_the_redis_state_of_the_other() {
     let both = Binaries::find();
     let servers = Servers::start(3);
+    // `status` needs the node timeout too: a node that times out for only one binary changes the types of its fields.
+    let timers = ["--ttl", "2s", "--node-timeout", "300ms"];
     let start = |lock: &str, identity: &str, binary: &Path| {
-        let options = ReplicaOptions::new(lock, identity, &servers.urls()).binary(binary.to_owned());
-        options.args(["--ttl", "2s", "--node-timeout", "300ms"]).start()
+        ReplicaOptions::new(lock, identity, &servers.urls()).binary(binary.to_owned()).args(timers).start()
     };
     let status = |binary: &Path, lock: &str| -> Json {
         let urls = servers.urls().join(",");
-        let words = ["status", "--lock", lock, "--redis", &urls, "--ttl", "2s", "--control", "off", "--output", "json"];
-        serde_json::from_str(&ask(binary, &words).stdout).unwrap()
+        let words = ["status", "--lock", lock, "--redis", &urls, "--control", "off", "--output", "json"];
+        serde_json::from_str(&ask(binary, &[&words[..], &timers].concat()).stdout).unwrap()
     };
     let directions = [("last", &both.last, &both.this), ("this", &both.this, &both.last)];
     let cases: Vec<(String, &str, &PathBuf, Replica)> = directions
@@ -584,7 +586,9 @@ fn each_build_reads_the_redis_state_of_the_other() {
                 types(report, "status", &mut fields);
                 fields
             });
-            (reports.iter().all(|json| json["holder"] == holder) && changed(&last, &this).is_empty()).then_some(())
+            let differences = changed(&last, &this);
+            println!("{lock}: {differences:?} between {} and {}", reports[0], reports[1]);
+            (reports.iter().all(|json| json["holder"] == holder) && differences.is_empty()).then_some(())
         });
         let second = start(lock, "second", to);
         let mut free = 0;
