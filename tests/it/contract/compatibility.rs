@@ -546,6 +546,12 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
     }
 }
 
+fn status_types(report: &Json) -> Types {
+    let mut fields = Types::new();
+    types(report, "status", &mut fields);
+    fields
+}
+
 /// Each build reads the other's state without warnings: a lock that is held by a killed leader, is released, has lost
 /// its key to eviction, or is in the middle of a leadership.
 #[test]
@@ -581,12 +587,7 @@ fn each_build_reads_the_redis_state_of_the_other() {
         let holder = if *case == "released" { Json::Null } else { "first".into() };
         eventually("both binaries report the holder in the same fields", SOON, || {
             let reports = both.each(|_, binary| status(binary, lock));
-            let [last, this] = reports.each_ref().map(|report| {
-                let mut fields = Types::new();
-                types(report, "status", &mut fields);
-                fields
-            });
-            let differences = changed(&last, &this);
+            let differences = changed(&status_types(&reports[0]), &status_types(&reports[1]));
             println!("{lock}: {differences:?} between {} and {}", reports[0], reports[1]);
             (reports.iter().all(|json| json["holder"] == holder) && differences.is_empty()).then_some(())
         });
