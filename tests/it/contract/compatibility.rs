@@ -558,7 +558,7 @@ fn status_types(report: &Json) -> Types {
 fn each_build_reads_the_redis_state_of_the_other() {
     let both = Binaries::find();
     let servers = Servers::start(3);
-    // `status` needs the node timeout too: a node that times out for only one binary changes the types of its fields.
+    // `status` needs the node timeout too: a Redis node that times out for one binary changes the types of its fields.
     let timers = ["--ttl", "2s", "--node-timeout", "300ms"];
     let start = |lock: &str, identity: &str, binary: &Path| {
         ReplicaOptions::new(lock, identity, &servers.urls()).binary(binary.to_owned()).args(timers).start()
