@@ -28,6 +28,7 @@ mod world;
 
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
+use std::str::FromStr;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
@@ -36,8 +37,8 @@ use schedule::Schedule;
 use test_support::{Rng, Scale, binary, boot_micros, figure, mutant_binary, scale, selection, setting};
 use totals::Totals;
 
-/// The number of schedules that run concurrently.
-const CONCURRENCY: usize = 6;
+/// The number of schedules that a fast host runs concurrently.
+const MAX_CONCURRENCY: usize = 6;
 /// The number of schedules that covers every kind of fault. Smaller runs are for debugging.
 pub const MIN_SCHEDULES: usize = 48;
 
@@ -96,10 +97,6 @@ fn without_the_quarantine_the_same_seeds_make_two_leaders() {
 /// Returns `SEED` if it is set, and otherwise the scale's number of seeds, drawn from `BASE`.
 fn seeds(in_ci: usize) -> Vec<u64> {
     static BASE: OnceLock<u64> = OnceLock::new();
-    let number = |name: &str| {
-        let parse = |text: String| text.parse().unwrap_or_else(|_| panic!("{name} must be a number: {text}"));
-        setting(name).map(parse)
-    };
     let count = number("SCHEDULES");
     if let Some(seed) = number("SEED") {
         return (0..count.unwrap_or(1)).map(|_| seed).collect();
@@ -114,11 +111,23 @@ fn seeds(in_ci: usize) -> Vec<u64> {
     (0..count.unwrap_or_else(|| scale().pick(in_ci as u64, 10_000))).map(|_| rng.next_u64() >> 16).collect()
 }
 
+/// Returns the value of a numeric environment variable, if it is set.
+fn number<T: FromStr>(name: &str) -> Option<T> {
+    let parse = |text: String| text.parse().unwrap_or_else(|_| panic!("{name} must be a number: {text}"));
+    setting(name).map(parse)
+}
+
+/// Returns the number of schedules that run concurrently. `scripts/test` sets `JOBS` to the number of integration tests
+/// that this host can run at once, and a schedule has about as many processes as two of them.
+fn concurrency() -> usize {
+    number::<usize>("JOBS").map_or(MAX_CONCURRENCY, |jobs| (jobs / 2).clamp(1, MAX_CONCURRENCY))
+}
+
 /// Calls `each` for the seeds in order, several at a time, until a call returns false.
 fn run_concurrently(seeds: &[u64], each: impl Fn(usize, u64) -> bool + Sync) {
     let (next, enough) = (AtomicUsize::new(0), AtomicBool::new(false));
     std::thread::scope(|scope| {
-        for _ in 0..CONCURRENCY.min(seeds.len()) {
+        for _ in 0..concurrency().min(seeds.len()) {
             scope.spawn(|| {
                 while !enough.load(Ordering::SeqCst) {
                     let index = next.fetch_add(1, Ordering::SeqCst);

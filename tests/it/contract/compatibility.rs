@@ -530,7 +530,7 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
     // rule 27 forbids. `crash::wrapper` checks this event for a wrapper without that file.
     last.remove("lock of a dead process");
     assert!(last.len() >= 12 && last.contains_key("elected"), "{last:?}");
-    // On a busy host, requests, hooks and watchdogs time out on one side or the other.
+    // On a busy host, requests, hooks, watchdogs and kills time out on one side or the other.
     let timeouts = [
         "lock not released",
         "node comes and goes",
@@ -538,6 +538,7 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
         "--on-stepped-down not run: no time is left before the deadline",
         "no more time was given: stopping what runs",
         "the guardian is late: killing it and what it guards",
+        "work still runs: not releasing the lock",
     ];
     let is_timing_dependent = |event: &str| timeouts.contains(&event);
     for (event, fields) in last.iter().filter(|(event, _)| !is_timing_dependent(event) || this.contains_key(*event)) {
