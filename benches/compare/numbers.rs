@@ -2,6 +2,9 @@
 
 use test_support::percentile;
 
+/// With fewer samples, p99 would be merely the largest one.
+const MIN_SAMPLES_FOR_P99: usize = 100;
+
 /// One side's durations for one step, in milliseconds.
 #[derive(Clone, Debug, Default)]
 pub struct Taken {
@@ -19,25 +22,32 @@ impl Taken {
         self.p(50).map_or_else(|| "–".to_owned(), short)
     }
 
-    /// Formats `p50 / p99`, or the reason why sampling stopped.
+    fn has_p99(&self) -> bool {
+        self.samples.len() >= MIN_SAMPLES_FOR_P99
+    }
+
+    /// Formats `p50 / p99`, p50 alone for few samples, or the reason why sampling stopped.
     pub fn summary(&self) -> String {
-        match (self.p(50), self.p(99), &self.trouble) {
-            (_, _, Some(trouble)) => trouble.clone(),
-            (Some(median), Some(tail), None) => format!("{} / {}", short(median), short(tail)),
-            _ => "–".to_owned(),
+        match (self.p(99), &self.trouble) {
+            (_, Some(trouble)) => trouble.clone(),
+            (Some(tail), None) if self.has_p99() => format!("{} / {}", self.median(), short(tail)),
+            _ => self.median(),
         }
     }
 
-    /// Formats the ratios of p50 and p99 to the fastest of `others` at each percentile.
+    /// Formats the ratios of p50 and p99 to the fastest of `others` at each percentile, or only p50 for few samples.
     pub fn ratio_to(&self, others: &[&Self]) -> String {
+        let finished = || others.iter().filter(|other| other.trouble.is_none() && !other.samples.is_empty());
+        let have_p99 = self.has_p99() && finished().all(|other| other.has_p99());
         let ratio = |p| {
-            let fastest = others.iter().filter(|other| other.trouble.is_none()).filter_map(|other| other.p(p));
+            let fastest = finished().filter_map(|other| other.p(p));
             let fastest = fastest.min_by(f64::total_cmp).filter(|fastest| *fastest > 0.0)?;
             let ratio = self.p(p)? / fastest;
             Some(format!("{ratio:.*}", if ratio < 0.1 { 3 } else { 2 }))
         };
         match (ratio(50), ratio(99), &self.trouble) {
-            (Some(median), Some(tail), None) => format!("{median} / {tail}"),
+            (Some(median), Some(tail), None) if have_p99 => format!("{median} / {tail}"),
+            (Some(median), _, None) => median,
             _ => "–".to_owned(),
         }
     }

@@ -15,7 +15,7 @@ const HEAD: &str = "\
 
 const METHOD: &str = "
 All contenders in a table use the same nodes and alternate in short windows, so background load affects them equally.
-A pair of figures is p50 / p99.
+A pair of figures is p50 / p99; for fewer than 100 samples, only p50 is given.
 A ratio of times below 1 means that redleader is faster.
 ";
 
