@@ -113,27 +113,30 @@ fn crowd(pod: &Pod, count: u64, path: &str, bytes: usize) -> Process {
     process
 }
 
+/// Opens a [`crowd`], and records the memory that each of its connections needs.
+fn measured_crowd(pod: &Pod, kind: &str, count: u64, path: &str, bytes: usize) -> Process {
+    let used = || [memory(&pod.replica, "VmRSS"), socket_memory(pod)];
+    let before = used();
+    let process = crowd(pod, count, path, bytes);
+    pod.replica.wait_for_extend(SOON);
+    let after = used();
+    let [rss, kernel] = [0, 1].map(|at| after[at].saturating_sub(before[at]) * 1024 / count);
+    figure("proxy memory", &format!("{rss} bytes of RSS and {kernel} of socket buffers per {kind}"));
+    process
+}
+
 #[test]
 fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_probe() {
     let nodes = Servers::start(3);
     let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()), "http", App::http("a"));
     pod.token();
     ask(&pod.address(), &request("GET /", ""));
-    let used = || [memory(&pod.replica, "VmRSS"), socket_memory(&pod)];
     let slowest = undisturbed(&pod.replica, || {
-        let mut crowds = Vec::new();
-        for (kind, count, path, bytes) in [
-            ("idle connection", 8_000, "/status/200", 4),
-            ("event stream", 1_000, "/events", 1),
-            ("slow reader", 1_000, "/download/1000000", BLOCK),
-        ] {
-            let before = used();
-            crowds.push(crowd(&pod, count, path, bytes));
-            pod.replica.wait_for_extend(SOON);
-            let after = used();
-            let [rss, kernel] = [0, 1].map(|at| after[at].saturating_sub(before[at]) * 1024 / count);
-            figure("proxy memory", &format!("{rss} bytes of RSS and {kernel} of socket buffers per {kind}"));
-        }
+        let crowds = [
+            measured_crowd(&pod, "idle connection", 8_000, "/status/200", 4),
+            measured_crowd(&pod, "event stream", 1_000, "/events", 1),
+            measured_crowd(&pod, "slow reader", 1_000, "/download/1000000", BLOCK),
+        ];
         pod.wait_for_metric("proxy_connections", &[], 10_000);
         pod.replica.wait_for_extend(SOON);
         let (rss, kernel) = (memory(&pod.replica, "VmHWM"), socket_memory(&pod));
@@ -145,6 +148,24 @@ fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_pr
     });
     figure("slowest probe alongside 10,000 proxy connections", &format!("{slowest} ms"));
     assert_eq!(ask(&pod.address(), &request("GET /", "")).status(), 200);
+}
+
+#[test]
+fn tcp_connections_fit_in_their_share_of_the_memory_limit() {
+    let nodes = Servers::start(3);
+    let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()), "tcp", App::http("a"));
+    pod.token();
+    ask(&pod.address(), &request("GET /", ""));
+    let used = || memory(&pod.replica, "VmRSS") + socket_memory(&pod);
+    let before = used();
+    // In CI, this is a tenth of the 10,000 connections that the limit is meant for.
+    let tenths: u64 = scale().pick(1, 10);
+    let _crowds = [
+        measured_crowd(&pod, "idle tcp connection", 900 * tenths, "/status/200", 4),
+        measured_crowd(&pod, "slow tcp reader", 100 * tenths, "/download/1000000", BLOCK),
+    ];
+    let added = used().saturating_sub(before);
+    assert!(added < MEMORY_LIMIT * tenths / 10, "{added} KiB");
 }
 
 /// Starts a leader that accepts four connections, and a standby.
