@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use crate::{Checker, Flavour, Replica, Report, Server, Timers, Track, eventually};
+use crate::replica::terms;
+use crate::{Checker, Flavour, Replica, Report, Server, Term, Timers, Track, eventually};
 
 /// A timeout far above the time for a start, a quarantine and an election on a loaded host.
 pub const PATIENCE: Duration = Duration::from_secs(30);
@@ -45,6 +46,8 @@ pub struct Candidates {
     timers: Timers,
     slots: Vec<Slot>,
     exited: Vec<Track>,
+    /// The leaderships of exited processes whose end is unknown, because their last log lines were lost.
+    unfinished: Vec<Term>,
 }
 
 struct Slot {
@@ -65,7 +68,7 @@ impl Candidates {
             Slot { replica, urls: urls.clone(), read: 0, leads: None }
         };
         let slots = paths.iter().enumerate().map(slot).collect();
-        Self { timers, slots, exited: Vec::new() }
+        Self { timers, slots, exited: Vec::new(), unfinished: Vec::new() }
     }
 
     /// Returns the current process of a slot.
@@ -125,13 +128,24 @@ impl Candidates {
         }
         let entry = &mut self.slots[slot];
         let new = self.timers.replica(LOCK, &name(slot), &entry.urls).start();
-        self.exited.push(std::mem::replace(&mut entry.replica, new).track());
+        let old = std::mem::replace(&mut entry.replica, new);
         (entry.read, entry.leads) = (0, None);
+        let mut track = old.track();
+        // On an overloaded host, a process can exit before its log is written. After SIGTERM it has released the lock
+        // before the exit, so taking the exit for the end of its leadership would show an overlap with its successor.
+        let is_open = terms(old.identity(), &old.log(), None).last().is_some_and(|term| term.end.is_none());
+        if end == End::Term && is_open {
+            self.unfinished.extend(track.terms.pop());
+        }
+        self.exited.push(track);
     }
 
-    /// Checks the leaderships of all current and earlier processes.
+    /// Checks the leaderships of all current and earlier processes. Fails if the logs do not allow checking all.
+    #[track_caller]
     pub fn report(&self) -> Report {
-        Checker::check_with(&self.exited, self.replicas())
+        let report = Checker::check_with(&self.exited, self.replicas());
+        assert!(self.unfinished.is_empty(), "no step-down was logged before the exit: {:?}", self.unfinished);
+        report
     }
 }
 
