@@ -158,14 +158,13 @@ fn tcp_connections_fit_in_their_share_of_the_memory_limit() {
     ask(&pod.address(), &request("GET /", ""));
     let used = || memory(&pod.replica, "VmRSS") + socket_memory(&pod);
     let before = used();
-    // In CI, this is a tenth of the 10,000 connections that the limit is meant for.
-    let tenths: u64 = scale().pick(1, 10);
+    // A tenth of the 10,000 connections: each needs two open files, and some hosts allow only 20,000.
     let _crowds = [
-        measured_crowd(&pod, "idle tcp connection", 900 * tenths, "/status/200", 4),
-        measured_crowd(&pod, "slow tcp reader", 100 * tenths, "/download/1000000", BLOCK),
+        measured_crowd(&pod, "idle tcp connection", 900, "/status/200", 4),
+        measured_crowd(&pod, "slow tcp reader", 100, "/download/1000000", BLOCK),
     ];
     let added = used().saturating_sub(before);
-    assert!(added < MEMORY_LIMIT * tenths / 10, "{added} KiB");
+    assert!(added < MEMORY_LIMIT / 10, "{added} KiB");
 }
 
 /// Starts a leader that accepts four connections, and a standby.
