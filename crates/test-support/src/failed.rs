@@ -31,10 +31,19 @@ impl Contender {
     }
 }
 
+impl Drop for Replica {
+    fn drop(&mut self) {
+        if std::thread::panicking() && !self.may_overlap {
+            check_dropped(self);
+        }
+    }
+}
+
 /// Checks a replica against the contenders that this thread has dropped during a panic.
-pub(super) fn check_dropped(replica: &Replica, lock: &str, nodes: &[String]) {
+fn check_dropped(replica: &Replica) {
     let seen = replica.logged("holder changed").iter().filter_map(|line| line.number("token")).collect();
-    let new = Contender { lock: lock.to_owned(), nodes: nodes.to_vec(), track: proven_track(replica), seen };
+    let track = proven_track(replica);
+    let new = Contender { lock: replica.lock.clone(), nodes: replica.nodes.clone(), track, seen };
     DROPPED.with_borrow_mut(|dropped| {
         for other in dropped.iter().filter(|other| other.contends_with(&new)) {
             Checker::check(&[other.track.clone(), new.track.clone()]);

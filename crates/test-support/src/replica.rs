@@ -13,7 +13,6 @@ use serde_json::Value as Json;
 
 use super::checker::{Term, Track};
 use super::clock::ShiftedClock;
-use super::failed::check_dropped;
 use super::http::{HttpConnection, Response, get};
 use super::metrics::{find, samples, value};
 use super::network::Network;
@@ -168,9 +167,9 @@ impl LogLine {
 #[derive(Debug)]
 pub struct Replica {
     identity: String,
-    lock: String,
-    nodes: Vec<String>,
-    may_overlap: bool,
+    pub(super) lock: String,
+    pub(super) nodes: Vec<String>,
+    pub(super) may_overlap: bool,
     host: String,
     port: Arc<Port>,
     process: Process,
@@ -463,14 +462,6 @@ impl Replica {
         }
         let terms = terms(&self.identity, &self.log(), end);
         Track { who: format!("{}#{}", self.identity, self.pid()), terms }
-    }
-}
-
-impl Drop for Replica {
-    fn drop(&mut self) {
-        if std::thread::panicking() && !self.may_overlap {
-            check_dropped(self, &self.lock, &self.nodes);
-        }
     }
 }
 
