@@ -39,6 +39,20 @@ jobs:
         # Network namespaces, cgroups and the cluster need root.
         run: sudo -E env "PATH=$PATH" .ci/run
 
+  # Two cores cannot fit this into the idle time of the tests.
+  mutants:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - name: Install Rust
+        run: rustup default 1.95
+      - name: Check that the simulator detects every mutant
+        run: make mutants
+
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 10

@@ -100,5 +100,6 @@ pub const CASES: &[Case] = &[
         deployed::chart,
         "a release on a Lease needs no extra pod or Secret; fencing tokens increase across backend changes",
     ),
-    Case::new("lease-component", deployed::component, "a Deployment has one leader with the `lease` component"),
+    Case::new("lease-component", deployed::component, "a Deployment has one leader with the `lease` component")
+        .soak_only(),
 ];

@@ -41,7 +41,8 @@ pub const CASES: &[Case] = &[
         "proxy-switch-redis",
         |cluster| switch::on_and_off(cluster, ("redis", ONE_NODE), Go),
         "turning the proxy on or off on Redis nodes fails requests in one handover, as the best rollout without it does",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "proxy-switch-lease",
         |cluster| switch::on_and_off(cluster, LEASE, NodeJs),

@@ -32,7 +32,8 @@ pub const CASES: &[Case] = &[
         "restart-lease",
         |cluster| restarted(cluster, "restart-lease", LEASE.values, "Error", kill),
         "after kill -9 of its sidecar the same pod leads again on a Lease",
-    ),
+    )
+    .soak_only(),
 ];
 
 /// A sidecar that dies sooner than this after its election counts as crash-looping.
