@@ -267,10 +267,11 @@ fn a_loss_during_the_start_of_the_child_kills_no_other_process() {
     let nodes = Servers::start(1);
     let witness = Witness::new();
     // The bystander is another child of the script that starts the wrapper, and so in the same process group.
+    // It exits once the wrapper has, because the test has no handle to kill it.
     let seen = witness.path("bystander");
     let script = format!(
-        "(while :; do echo alive > {}; sleep 0.05; done) & exec {} run --lock race --redis {} --listen off --control @race-{} \
-         --identity race --ttl 4s --log-format json -- sh -c 'sleep 600 & sleep 600'",
+        "(while kill -0 $$; do echo alive > {}; sleep 0.05; done) & exec {} run --lock race --redis {} --listen off \
+         --control @race-{} --identity race --ttl 4s --log-format json -- sh -c 'sleep 600 & sleep 600'",
         seen.display(),
         test_support::binary().display(),
         nodes.urls()[0],
