@@ -274,7 +274,9 @@ fn some_waits_time_out(cluster: &Cluster, setup: &Setup) {
 fn times_out(what: &str, output: &std::process::Output) {
     let err = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(!output.status.success(), "{what} should time out");
-    assert!(err.contains("deadline exceeded") || err.contains("timed out"), "{what}: {err}");
+    // The last message is from Helm's rate limiter, if the time runs out while a request waits there.
+    let messages = ["deadline exceeded", "timed out", "would exceed context deadline"];
+    assert!(messages.iter().any(|message| err.contains(message)), "{what}: {err}");
 }
 
 #[track_caller]
