@@ -29,13 +29,14 @@ fn printed_tokens(process: &Process, words: &str) -> Vec<u64> {
 fn late_write_is_rejected(name: &str, writer: impl Fn(&str) -> Command, state: impl Fn() -> (i64, u64)) {
     let a = Process::start("a", writer("a"));
     eventually("a has written", SOON, || (!printed_tokens(&a, "written").is_empty()).then_some(()));
-    let b = Process::start("b", writer("b"));
     // Stop `a` after it has decided to write, and before it writes.
     let count = printed_tokens(&a, "thinking").len();
     eventually("a prepares another write", SOON, || (printed_tokens(&a, "thinking").len() > count).then_some(()));
     a.signal(Signal::STOP);
     let (written, stopped) = (printed_tokens(&a, "written").len(), boot_ms());
     let old = *printed_tokens(&a, "thinking").last().unwrap();
+    // If `b` started earlier, it could take over during a stall of the host, and `a` would never prepare that write.
+    let b = Process::start("b", writer("b"));
     eventually("b has written", SOON, || (!printed_tokens(&b, "written").is_empty()).then_some(()));
     let new = printed_tokens(&b, "written")[0];
     assert_safe!(new > old, "token {new} came after {old}");
