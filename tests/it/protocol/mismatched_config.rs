@@ -108,7 +108,8 @@ fn a_replica_with_a_shorter_ttl_waits_out_the_longer_quarantine() {
 #[test]
 fn plain_redsync_makes_two_holders_after_an_empty_restart() {
     let mut servers = Servers::start(3);
-    let a = replica(&servers, "a", &[0, 1, 2], "8s");
+    // Both restarts and the contender's lock must come before the first extend, which would refill a restarted node.
+    let a = ReplicaOptions::new(LOCK, "a", &servers.urls()).args(["--ttl", "8s", "--renew-every", "5s"]).start();
     a.wait_elected(1, SOON);
     servers[..2].iter_mut().for_each(|server| server.restart(Data::Lost));
     let plain = Redsync::new(servers.iter().map(Server::url)).unwrap();
