@@ -43,7 +43,9 @@ fn a_child_gets_no_request_until_its_startup_check_passes_after_each_election_an
 #[test]
 #[ignore = "needs Go: make test"]
 fn a_sidecar_checks_an_app_again_that_has_restarted_between_two_requests() {
-    let template = Template { args: &["--proxy-startup-check", "/", "--app-detect", "off"], ..LOADING };
+    let args = &["--proxy-startup-check", "/", "--app-detect", "off"];
+    // `/readyz` shows the reason only while the app loads, which has to outlast a stall of the host.
+    let template = Template { args, app_env: &[("LOAD_MS", "3000")], ..LOADING };
     let (_nodes, [mut a, b]) = template.pair();
     Post::send(&b).assert_served_by(&a);
     a.kill_app();
