@@ -102,7 +102,7 @@ impl Publishing {
             publishers.spawn(keep_published(DeletionCost, context.clone(), metrics_of(Target::DeletionCost)));
         }
         if settings.label || settings.condition {
-            let predecessor = Predecessor { settings: settings.clone() };
+            let predecessor = Predecessor { settings: settings.clone(), has_proxy };
             publishers.spawn(keep_published(predecessor, context.clone(), metrics_of(Target::Predecessor)));
         }
         if let Some(name) = &settings.lease {

@@ -75,7 +75,7 @@ impl Selector {
     /// Returns the pod to label, or the outcome if there is none.
     fn choose<'a>(&self, pods: &'a [Pod]) -> Result<(&'a str, &'a Pod), FirstLabel> {
         let selector = &self.0;
-        let is_ready = |pod: &&Pod| pod.ready().is_some_and(|ready| ready.status == "True") && !pod.is_deleted();
+        let is_ready = |pod: &&Pod| pod.is_ready() && !pod.is_deleted();
         let name = |pod: &'a Pod| pod.metadata.name.as_deref().unwrap_or_default();
         if pods.is_empty() {
             return Err(FirstLabel::NotNeeded(format!("no pod has the labels {selector}")));

@@ -53,7 +53,7 @@ impl Publish for Label {
             && context.snapshots.borrow().ended.as_ref().is_some_and(is_stopping)
             && context.own_pod.borrow().as_ref().is_some_and(Pod::is_deleted)
         {
-            // The successor sets its own label, then clears this one. See `PublisherContext::wait_for_leader_label`.
+            // The successor sets its own label, then clears this one. See `Predecessor::wait_for_own_endpoint`.
             context.wait_for_pod(SUCCESSOR_WAIT, |pod| pod.role() != Some(LEADER)).await;
         }
         if let Role::Leader(Some(token)) = desired {

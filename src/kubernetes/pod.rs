@@ -92,6 +92,10 @@ impl Pod {
         self.status.conditions.iter().find(|condition| condition.type_ == "Ready")
     }
 
+    pub(super) fn is_ready(&self) -> bool {
+        self.ready().is_some_and(|ready| ready.status == "True")
+    }
+
     /// Returns the app's containers.
     pub(super) fn app(&self) -> Vec<AppContainer> {
         let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);

@@ -4,6 +4,8 @@
 //! only if its fencing token is lower than ours and the pod has not changed since it was read. This protects a pod that
 //! leads again, and a new pod with the same name.
 
+use std::time::Duration;
+
 use kube::core::params::Patch;
 use serde_json::{Value, json};
 use tracing::info;
@@ -13,10 +15,13 @@ use super::deletion_cost::LEADER_COST;
 use super::pod::{DELETION_COST, LEADER, Pod, ROLE, STANDBY};
 use super::publisher::{Publish, PublisherContext};
 use super::settings::Settings;
-use super::snapshot::Snapshot;
+use super::snapshot::{LABEL_OVERLAP, Snapshot};
 use crate::api_server::failure::Failure;
 use crate::api_server::notation::is_object_name;
 use redleader_core::reply::Token;
+
+/// The maximum time that a replica without a proxy waits for its own label before it clears its predecessor's.
+const OWN_LABEL_WAIT: Duration = Duration::from_millis(500);
 
 /// The pods of previous leaders, and the fencing token of their successor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +32,7 @@ pub(super) struct Displaced {
 
 pub(super) struct Predecessor {
     pub(super) settings: Settings,
+    pub(super) has_proxy: bool,
 }
 
 impl Publish for Predecessor {
@@ -47,7 +53,7 @@ impl Publish for Predecessor {
     async fn send(&self, context: &PublisherContext, desired: &Option<Displaced>) -> Result<Option<u64>, Failure> {
         let Some(Displaced { names, successor }) = desired else { return Ok(None) };
         if self.settings.label {
-            context.wait_for_leader_label(*successor).await;
+            self.wait_for_own_endpoint(context, *successor).await;
         }
         let mut result = Ok(None);
         for name in names {
@@ -60,6 +66,20 @@ impl Publish for Predecessor {
 }
 
 impl Predecessor {
+    /// Waits, for a limited time, until the replica's pod can take its predecessor's place in a Service.
+    ///
+    /// The successor must be labelled first. If the predecessor's label were removed just before, the EndpointSlice
+    /// controller would find its cache stale at the second change, and add the successor to the Service a second late.
+    async fn wait_for_own_endpoint(&self, context: &PublisherContext, token: Token) {
+        let is_labelled = |pod: &Pod| pod.role() == Some(LEADER) && pod.token() == Some(token);
+        if self.has_proxy {
+            // Until then, the predecessor is the Service's only endpoint, and forwards requests to this replica.
+            context.wait_for_pod(LABEL_OVERLAP, |pod| is_labelled(pod) && pod.is_ready()).await;
+        } else {
+            context.wait_for_pod(OWN_LABEL_WAIT, is_labelled).await;
+        }
+    }
+
     /// Clears the named pod's label and condition if their token is lower than `successor`.
     async fn clear(&self, context: &PublisherContext, name: &str, successor: Token) -> Result<(), Failure> {
         let Some(mut pod) = context.pods().find::<Pod>(name).await? else { return Ok(()) };

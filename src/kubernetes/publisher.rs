@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tracing::{debug, info, warn};
 
-use super::pod::{LEADER, Pod};
+use super::pod::Pod;
 use super::settings::PodName;
 use super::snapshot::Snapshot;
 use crate::api_server::client::{Api, Objects, REQUEST_LIMIT};
@@ -19,10 +19,6 @@ use crate::backoff::{Backoff, sleep, spread};
 use crate::clock::{self, Moment};
 use crate::metrics::PublisherMetrics;
 use crate::metrics::publishing::Code;
-use redleader_core::reply::Token;
-
-/// The maximum time to wait for this pod's leader label before clearing the predecessor's.
-const OWN_LABEL_WAIT: Duration = Duration::from_millis(500);
 
 /// The inputs shared by all publishers.
 #[derive(Clone, Debug)]
@@ -40,15 +36,6 @@ impl PublisherContext {
     /// Returns a handle to the pods in the replica's namespace.
     pub(super) fn pods(&self) -> Objects<'_> {
         self.api.objects::<v1::Pod>(Some(&self.pod.namespace))
-    }
-
-    /// Waits up to [`OWN_LABEL_WAIT`] until the replica's pod is labelled as the leader with `token`.
-    ///
-    /// The successor must be labelled first. If the predecessor's label were removed just before, the EndpointSlice
-    /// controller would find its cache stale at the second change, and add the successor to the Service a second late.
-    pub(super) async fn wait_for_leader_label(&self, token: Token) {
-        let is_leader = |pod: &Pod| pod.role() == Some(LEADER) && pod.token() == Some(token);
-        self.wait_for_pod(OWN_LABEL_WAIT, is_leader).await;
     }
 
     /// Waits up to `limit` until the replica's pod satisfies the predicate.

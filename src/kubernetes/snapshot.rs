@@ -85,7 +85,7 @@ impl Snapshot {
 }
 
 /// The time for which a former leader with a proxy keeps its label after it has seen another holder.
-const LABEL_OVERLAP: Duration = Duration::from_secs(5);
+pub(super) const LABEL_OVERLAP: Duration = Duration::from_secs(5);
 
 /// The state behind [`Snapshot::keeps_label`].
 #[derive(Default)]

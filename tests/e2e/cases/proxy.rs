@@ -88,6 +88,11 @@ pub const CASES: &[Case] = &[
     Case::new("proxy-wrap", handovers::wrapped, "no request to a wrapped server fails or overlaps in a handover"),
     Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most two requests"),
     Case::new(
+        "proxy-late-successor",
+        handovers::late_successor,
+        "the Service keeps an endpoint in a handover to a pod that is not Ready yet",
+    ),
+    Case::new(
         "proxy-grpc",
         grpc::deletion_and_rollout,
         "no gRPC call fails, runs twice or overlaps in a deletion and a rollout, through kube-proxy and Traefik",

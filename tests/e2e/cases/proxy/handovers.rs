@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rustix::process::Signal;
 use serde_json::json;
 
 use super::servers::{Server, steady};
@@ -58,6 +59,14 @@ pub fn tcp(cluster: &Cluster) {
     check(Server::Go.release(cluster, "proxy-tcp", &values), "redleader", resign_and_delete(), 2 * CALLERS);
 }
 
+/// In a rollout, a new replica can win the lock before the kubelet has reported its pod as Ready.
+pub fn late_successor(cluster: &Cluster) {
+    let probe = "app.readinessProbe.httpGet.port=8080,app.readinessProbe.periodSeconds=1";
+    let values = [PROXY, PORT, ONE_NODE, probe, "appReady.detect=false"];
+    let event: Event = ("resignation to a pod that is not Ready", resign_to_unready_pod);
+    check(Server::Go.release(cluster, "proxy-late-successor", &values), "redleader", &[event], 0);
+}
+
 /// Leaves the resignation to SCALE=soak, because a deletion begins with the same step-down.
 fn resign_and_delete() -> &'static [Event] {
     scale().pick(&[DELETE], &[RESIGN, DELETE])
@@ -107,6 +116,20 @@ fn resign(release: &mut Release<'_>, leader: &str) -> usize {
     pod::resign(pod::redleader(leader), "5s");
     release.next_leader(&[leader]);
     let_time_pass("the former leader keeps its label for at most this long", Duration::from_secs(5));
+    3
+}
+
+/// Pauses the standbys' apps, so that their readiness probes fail until a second after the successor has its label.
+fn resign_to_unready_pod(release: &mut Release<'_>, leader: &str) -> usize {
+    let standbys = release.pods().into_iter().map(|pod| name(&pod)).filter(|pod| pod != leader);
+    let apps: Vec<u32> = standbys.map(|pod| pod::wait_for_process(&pod, "server")).collect();
+    apps.iter().for_each(|app| pod::signal(*app, Signal::STOP));
+    eventually("only the leader is Ready", LONG, || (release.ready() == [leader]).then_some(()));
+    pod::resign(pod::redleader(leader), "5s");
+    let successor = release.next_leader(&[leader]);
+    eventually("the successor has its label", LONG, || release.role(&successor).filter(|role| role == "leader"));
+    let_time_pass("the successor could clear the former leader's label", Duration::from_secs(1));
+    apps.iter().for_each(|app| pod::signal(*app, Signal::CONT));
     3
 }
 
