@@ -41,6 +41,8 @@ fn requests_wait_for_a_restarted_child() {
     lost.send_body();
     a.kill_app();
     assert_eq!(lost.response().header("redleader-error"), Some("connection-lost"));
+    // The kernel closes a killed process's sockets one by one, so its port may still accept and lose a request.
+    a.sidecar.wait_for_message("program ended", 1, SOON);
     for mut post in [&a, &b].map(Post::send) {
         post.assert_served_by(&a);
     }
