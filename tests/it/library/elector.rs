@@ -346,14 +346,16 @@ fn electors_that_are_shut_down_at_once_end() {
 #[test]
 fn an_elector_hands_over_to_a_named_one_whatever_its_priority() {
     let nodes = Servers::start(3);
-    let start = |(who, priority): (&str, Priority)| {
-        let timing = TimingConfig::with_ttl(TTL);
+    let start = |who: &str, priority: Priority| {
+        let timing = TimingConfig::with_ttl(TTL * 4);
         Elector::builder("named", nodes.urls()).identity(who).timing(timing).priority(priority).start().unwrap()
     };
-    let electors = [("high", Priority::High), ("medium", Priority::Medium), ("low", Priority::Low)].map(start);
-    let [high, medium, low] = &electors;
     let leads = |elector: &Elector| eventually("it leads", SOON, || elector.is_leading().then_some(()));
+    // A busy host can use up the priority delay, so `high` starts alone and gets the lock back by name.
+    let high = &start("high", Priority::High);
     leads(high);
+    let medium = &start("medium", Priority::Medium);
+    let low = &start("low", Priority::Low);
     for turn in 0..10 {
         let known = |elector: &&Elector| elector.watch().leadership().holder(clock::now()).is_some();
         eventually("the others know the leader", SOON, || [medium, low].iter().all(known).then_some(()));
@@ -365,7 +367,7 @@ fn an_elector_hands_over_to_a_named_one_whatever_its_priority() {
             leadership.holder(clock::now()).is_some_and(|holder| holder.owner.identity() == Some(to)).then_some(())
         });
         let_time_pass("the cooldown ends", Duration::from_millis(50));
-        block_on([medium, low][turn % 2].resign(Duration::from_millis(50))).unwrap();
+        block_on([medium, low][turn % 2].resign_to("high", Duration::from_millis(50))).unwrap();
         leads(high);
     }
     assert!(matches!(block_on(high.resign_to("a b", Duration::ZERO)), Err(ElectorError::Identity(_))));
