@@ -10,6 +10,7 @@ conda_install() (
     # With --quiet, micromamba would hide its errors too.
     MAMBA_ROOT_PREFIX=$root micromamba create --yes --channel conda-forge --prefix "$@" >"$root/log" 2>&1 && exit
     echo "cannot install from conda-forge: ${*:2}" >&2
-    tail_of "$root/log" >&2
+    # The last lines are general advice, and the cause comes before them.
+    tail_of "$root/log" 20 >&2
     exit 1
 )
