@@ -43,7 +43,7 @@ impl Case {
     }
 }
 
-/// A group of cases that can run concurrently.
+/// A group of cases that do not run alongside those of other groups.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
     /// Does not disturb other cases.
@@ -76,6 +76,12 @@ impl Stage {
         Self::Reboot,
         Self::Node,
     ];
+
+    /// Returns the number of cases that run at once.
+    const fn concurrency(self) -> usize {
+        // Each of these cases removes the same Kubernetes node, and would do so while another still places its pods.
+        if matches!(self, Self::Reboot) { 1 } else { MAX_CONCURRENT }
+    }
 }
 
 /// Skips the current case. `how` explains how to run it.
@@ -132,7 +138,7 @@ pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
         let queue = Mutex::new(selected.iter().filter(|case| case.stage == stage).rev().collect::<Vec<_>>());
         let results = Mutex::new(Vec::new());
         thread::scope(|scope| {
-            for _ in 0..MAX_CONCURRENT {
+            for _ in 0..stage.concurrency() {
                 scope.spawn(|| {
                     while let Some(case) = pop(&queue) {
                         let outcome = run_one(case, &cluster);
