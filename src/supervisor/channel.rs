@@ -79,7 +79,10 @@ impl Channel {
                 Ok((packet, _)) if packet.is_empty() => return Ok(None),
                 Ok((packet, descriptor)) => return Ok(Some((serde_json::from_slice(&packet)?, descriptor))),
                 Err(Errno::AGAIN) => guard.clear_ready(),
-                Err(Errno::CONNRESET | Errno::PIPE) => return Ok(None),
+                // The other end has closed with a packet unread. Linux reports that once, ahead of the packets that
+                // still wait here, such as the child's exit status.
+                Err(Errno::CONNRESET) => {}
+                Err(Errno::PIPE) => return Ok(None),
                 Err(errno) => return Err(errno.into()),
             }
         }
@@ -98,4 +101,22 @@ pub(super) fn read(socket: BorrowedFd<'_>) -> rustix::io::Result<(Vec<u8>, Optio
     };
     packet.truncate(length);
     Ok((packet, descriptor))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn packets_arrive_although_their_sender_closed_with_a_packet_unread() {
+        let (wrapper, socket) = Channel::pair().unwrap();
+        let watchdog = Channel::new(socket).unwrap();
+        watchdog.send(&"ended", None).unwrap();
+        watchdog.send(&"finished", None).unwrap();
+        wrapper.send(&"an order that comes too late", None).unwrap();
+        drop(watchdog);
+        for expected in [Some("ended"), Some("finished"), None] {
+            assert_eq!(wrapper.receive::<String>().await.unwrap().as_deref(), expected);
+        }
+    }
 }
