@@ -356,6 +356,10 @@ fn an_elector_hands_over_to_a_named_one_whatever_its_priority() {
     leads(high);
     let medium = &start("medium", Priority::Medium);
     let low = &start("low", Priority::Low);
+    for (rank, elector) in [high, medium, low].into_iter().enumerate() {
+        let sample = format!("redleader_higher_priorities{{lock=\"named\"}} {rank}\n");
+        eventually("it has its priority", SOON, || elector.metrics().contains(&sample).then_some(()));
+    }
     for turn in 0..10 {
         let known = |elector: &&Elector| elector.watch().leadership().holder(clock::now()).is_some();
         eventually("the others know the leader", SOON, || [medium, low].iter().all(known).then_some(()));
