@@ -22,6 +22,8 @@ pub struct Case {
     pub stage: Stage,
     /// True if the case runs only with SCALE=soak, or when it is named.
     pub is_soak_only: bool,
+    /// Installs what only this case needs. It runs first, because the cluster's network namespace reaches no registry.
+    pub install: Option<fn()>,
     /// The test function, which panics on failure.
     pub run: fn(&Cluster),
 }
@@ -29,7 +31,7 @@ pub struct Case {
 impl Case {
     /// Creates a case in the stage [`Stage::Together`].
     pub const fn new(name: &'static str, run: fn(&Cluster), description: &'static str) -> Self {
-        Self { name, description, stage: Stage::Together, is_soak_only: false, run }
+        Self { name, description, stage: Stage::Together, is_soak_only: false, install: None, run }
     }
 
     /// Moves the case to another stage.
@@ -40,6 +42,11 @@ impl Case {
     /// Leaves the case out of a run with SCALE=ci.
     pub const fn soak_only(self) -> Self {
         Self { is_soak_only: true, ..self }
+    }
+
+    /// Calls `install` before the cluster starts, if the case is selected.
+    pub const fn after_installing(self, install: fn()) -> Self {
+        Self { install: Some(install), ..self }
     }
 }
 
@@ -131,6 +138,9 @@ pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
     if selected.is_empty() {
         eprintln!("no case matches; use --list to see all cases");
         return ExitCode::from(64);
+    }
+    for install in selected.iter().filter_map(|case| case.install) {
+        install();
     }
     let cluster = Cluster::up();
     let mut outcomes = Vec::new();

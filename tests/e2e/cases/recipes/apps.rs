@@ -37,6 +37,11 @@ impl App {
         }
     }
 
+    /// Downloads Node-RED or Gitea, unless it is installed. Pushgateway comes with the cluster's tools.
+    pub fn install(self) {
+        script("recipe-app", &[self.name()]);
+    }
+
     /// Returns the image's name, and imports the image on first use.
     pub fn image(self, cluster: &Cluster) -> String {
         static IMPORTED: [Once; 3] = [Once::new(), Once::new(), Once::new()];
