@@ -22,7 +22,7 @@ pub struct Case {
     pub stage: Stage,
     /// True if the case runs only with SCALE=soak, or when it is named.
     pub is_soak_only: bool,
-    /// Installs what only this case needs. It runs first, because the cluster's network namespace reaches no registry.
+    /// Installs what only this case needs. It runs first, because the cluster's network namespace has no egress.
     pub install: Option<fn()>,
     /// The test function, which panics on failure.
     pub run: fn(&Cluster),

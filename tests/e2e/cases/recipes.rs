@@ -41,14 +41,14 @@ pub const CASES: &[Case] = &[
         |cluster| behind_an_ingress(cluster, "recipe-node-red", App::NodeRed, &[]),
         "Node-RED fails no request and loses no write in a voluntary handover, through kube-proxy and Traefik",
     )
-    .after_installing(|| App::NodeRed.install())
+    .after_installing(|| drop(App::NodeRed.install()))
     .soak_only(),
     Case::new(
         "recipe-gitea",
         |cluster| behind_an_ingress(cluster, "recipe-gitea", App::Gitea, &[]),
         "Gitea fails no request and loses no write in a voluntary handover, through kube-proxy and Traefik",
     )
-    .after_installing(|| App::Gitea.install())
+    .after_installing(|| drop(App::Gitea.install()))
     .soak_only(),
     Case::new(
         "recipe-lease-gateway",

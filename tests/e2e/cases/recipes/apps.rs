@@ -37,9 +37,9 @@ impl App {
         }
     }
 
-    /// Downloads Node-RED or Gitea, unless it is installed. Pushgateway comes with the cluster's tools.
-    pub fn install(self) {
-        script("recipe-app", &[self.name()]);
+    /// Installs Node-RED or Gitea once, and returns its directory. Pushgateway comes with the cluster's tools.
+    pub fn install(self) -> PathBuf {
+        PathBuf::from(script("recipe-app", &[self.name()]).trim())
     }
 
     /// Returns the image's name, and imports the image on first use.
@@ -59,7 +59,6 @@ impl App {
     }
 
     fn add_program(self, root: &Path) {
-        let installed = || PathBuf::from(script("recipe-app", &[self.name()]).trim());
         match self {
             Self::Pushgateway => {
                 copy_with_libraries(&which("prometheus-pushgateway"), root, "bin/pushgateway");
@@ -67,7 +66,7 @@ impl App {
                 copy(&Path::new("/").join(assets), &root.join(assets));
             }
             Self::NodeRed => {
-                let installed = installed();
+                let installed = self.install();
                 copy_with_libraries(&installed.join("bin/node"), root, "usr/local/bin/node");
                 // conda-forge's programs search for their libraries relative to their own path.
                 let libraries = installed.join("lib");
@@ -78,7 +77,7 @@ impl App {
                 must_succeed("cp", cp.output().expect("cp is there"));
             }
             Self::Gitea => {
-                copy_with_libraries(&installed().join("bin/gitea"), root, "app/gitea/gitea");
+                copy_with_libraries(&self.install().join("bin/gitea"), root, "app/gitea/gitea");
                 copy_with_libraries(&which("git"), root, "bin/git");
                 std::fs::create_dir_all(root.join("etc")).expect("a writable directory");
                 let user = "git:x:1000:1000::/var/lib/gitea/git:/bin/sh\n";
