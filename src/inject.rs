@@ -27,7 +27,7 @@ mod yaml;
 use serde_json::Value;
 
 use self::environment::Environment;
-use self::fields::{text, title};
+use self::fields::{api_group, text, title};
 use self::ports::Ports;
 use self::report::Report;
 use self::stream::{Changes, Stream};
@@ -118,8 +118,7 @@ fn changes(workload: &Workload<'_>, config: &InjectConfig, report: &mut Report) 
 
 fn reject_collisions(workload: &Workload<'_>, added: &[Value], report: &mut Report) {
     for object in added {
-        let group = text(&object["apiVersion"]).rsplit_once('/').map_or("", |(group, _)| group);
-        if let Some(taken) = workload.find(group, text(&object["kind"]), &workload.new_name) {
+        if let Some(taken) = workload.find(api_group(object), text(&object["kind"]), &workload.new_name) {
             report.reject(taken, "inject adds an object with this kind and metadata.name: rename this one");
         }
     }

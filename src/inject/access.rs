@@ -90,7 +90,7 @@ fn replace_default_account(
     let is_binding =
         |object: &Value| is_kind(object, RBAC, "RoleBinding") || is_kind(object, RBAC, "ClusterRoleBinding");
     for (_, binding) in
-        workload.neighbours().filter(|(_, it)| is_binding(it) && items(&it["subjects"]).iter().any(is_default))
+        workload.in_namespace().filter(|(_, it)| is_binding(it) && items(&it["subjects"]).iter().any(is_default))
     {
         let remedy = "give the workload a service account of its own, and name that in subjects";
         report.reject(

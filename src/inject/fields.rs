@@ -67,7 +67,12 @@ pub(super) fn is_hook(object: &Value) -> bool {
 
 /// Returns true if the object has this kind in this API group. Custom resources reuse kinds such as `Service`.
 pub(super) fn is_kind(object: &Value, group: &str, kind: &str) -> bool {
-    object["kind"] == kind && text(&object["apiVersion"]).rsplit_once('/').map_or("", |(group, _)| group) == group
+    object["kind"] == kind && api_group(object) == group
+}
+
+/// Returns the object's API group, which is empty for the core group.
+pub(super) fn api_group(object: &Value) -> &str {
+    text(&object["apiVersion"]).rsplit_once('/').map_or("", |(group, _)| group)
 }
 
 /// Returns the containers and the init containers of a pod spec.

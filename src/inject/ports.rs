@@ -12,7 +12,7 @@ use super::fields::{
     text, title,
 };
 use super::probes::{PROBES, resolve_port_names};
-use super::protocol::{Exposure, Signs};
+use super::protocol::{Exposure, ProtocolHints};
 use super::report::{Report, list};
 use super::stream::Changes;
 use super::workload::Workload;
@@ -80,11 +80,11 @@ impl Ports {
         let peer = free(PEER_PORT);
         let listen = listen.unwrap_or_else(|| free(LISTEN_PORT));
 
-        let signs = Signs::find(workload, &exposures);
+        let hints = ProtocolHints::find(workload, &exposures);
         let proxied = numbers.into_iter().map(|number| {
             let given = protocols.iter().rfind(|(_, given)| *given == number);
             let (protocol, reason) =
-                given.map_or_else(|| signs.protocol(number), |(it, _)| (*it, "as given".to_owned()));
+                given.map_or_else(|| hints.protocol(number), |(it, _)| (*it, "as given".to_owned()));
             let proxy_port = free(FIRST_PROXY_PORT);
             let label = protocol.as_str();
             report.note(format!("port {number} has the proxy port {proxy_port}, and is {label} {reason}"));
@@ -115,7 +115,7 @@ impl Ports {
     pub(super) fn redirect_services(&self, workload: &Workload<'_>, changes: &mut Changes, report: &mut Report) {
         let runs_pods = |object: &Value| text(&object["apiVersion"]) == "apps/v1" && !is_hook(object);
         let others =
-            workload.neighbours().filter(|(position, object)| *position != workload.position && runs_pods(object));
+            workload.in_namespace().filter(|(position, object)| *position != workload.position && runs_pods(object));
         let others: Vec<&Value> = others.map(|(_, object)| object).collect();
         // The Services share a few selectors, and one search for each keeps the time linear.
         let mut also_selected = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Infers the protocol of the app's ports. `tcp` carries anything, so any sign of another protocol outweighs HTTP.
+//! Infers the protocol of the app's ports. `tcp` carries anything, so any hint at another protocol outweighs HTTP.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,9 +18,9 @@ const PROTOCOL_ANNOTATIONS: [&str; 5] =
 const OTHER_ANNOTATIONS: [&str; 6] =
     ["passthrough", "upstream-protocol", "ssl-services", "grpc-services", "server-ssl", "secure-backends"];
 
-/// The signs that the input has for the protocol of each port.
+/// The hints that the input has for the protocol of each port.
 #[derive(Default)]
-pub(super) struct Signs {
+pub(super) struct ProtocolHints {
     http: BTreeMap<u16, String>,
     other: BTreeMap<u16, String>,
 }
@@ -34,42 +34,42 @@ pub(super) struct Exposure<'a> {
     pub(super) number: u16,
 }
 
-impl Signs {
+impl ProtocolHints {
     pub(super) fn find(workload: &Workload<'_>, exposures: &[Exposure<'_>]) -> Self {
-        let mut signs = Self::default();
+        let mut hints = Self::default();
         for Exposure { service, entry, number } in exposures {
-            signs.read_service_port(service, entry, *number);
+            hints.read_service_port(service, entry, *number);
         }
-        all_containers(workload.pod).for_each(|container| signs.read_container(container));
+        all_containers(workload.pod).for_each(|container| hints.read_container(container));
         let mut by_service: BTreeMap<&str, Vec<&Exposure<'_>>> = BTreeMap::new();
         for exposure in exposures {
             by_service.entry(name(exposure.service)).or_default().push(exposure);
         }
-        for (_, route) in workload.neighbours() {
+        for (_, route) in workload.in_namespace() {
             for (service, port) in backends(route) {
                 let is_meant =
                     |it: &&&Exposure<'_>| port.is_null() || it.entry["port"] == *port || it.entry["name"] == *port;
                 let is_http = matches!(text(&route["kind"]), "Ingress" | "HTTPRoute") && !is_annotated_as_other(route);
                 for exposure in by_service.get(service).into_iter().flatten().filter(is_meant) {
-                    signs.add(exposure.number, is_http, title(route));
+                    hints.add(exposure.number, is_http, title(route));
                 }
             }
         }
-        signs
+        hints
     }
 
     /// Returns a port's protocol, and the reason for it.
     pub(super) fn protocol(&self, number: u16) -> (Protocol, String) {
         match (self.other.get(&number), self.http.get(&number)) {
-            (Some(sign), _) => (Protocol::Tcp, format!("because of {sign}")),
-            (None, Some(sign)) => (Protocol::Http, format!("because of {sign}")),
+            (Some(hint), _) => (Protocol::Tcp, format!("because of {hint}")),
+            (None, Some(hint)) => (Protocol::Http, format!("because of {hint}")),
             (None, None) => (Protocol::Tcp, format!("by default; if it is plain HTTP/1.1, add --port http:{number}")),
         }
     }
 
-    fn add(&mut self, number: u16, is_http: bool, sign: String) {
-        let signs = if is_http { &mut self.http } else { &mut self.other };
-        signs.entry(number).or_insert(sign);
+    fn add(&mut self, number: u16, is_http: bool, hint: String) {
+        let hints = if is_http { &mut self.http } else { &mut self.other };
+        hints.entry(number).or_insert(hint);
     }
 
     fn read_service_port(&mut self, service: &Value, entry: &Value, number: u16) {

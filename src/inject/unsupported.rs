@@ -14,10 +14,10 @@ pub(super) fn check(workload: &Workload<'_>, allowed: &[String], report: &mut Re
     controller(workload, report);
     pod(workload, report);
     other_containers(workload, allowed, report);
-    for (_, object) in workload.neighbours().filter(|(position, _)| *position != workload.position) {
-        neighbour(workload, object, report);
+    for (_, object) in workload.in_namespace().filter(|(position, _)| *position != workload.position) {
+        related_object(workload, object, report);
     }
-    if workload.neighbours().any(|(_, object)| matches!(text(&object["kind"]), "ServiceMonitor" | "PodMonitor")) {
+    if workload.in_namespace().any(|(_, object)| matches!(text(&object["kind"]), "ServiceMonitor" | "PodMonitor")) {
         report.warn("Prometheus scrapes every replica, so it gets the app's metrics once for each: scrape the Service");
     }
 }
@@ -102,7 +102,7 @@ fn written_volume<'a>(workload: &Workload<'_>, container: &'a Value) -> Option<&
     uses.filter(|mount| mount["readOnly"] != true).map(|mount| text(&mount["name"])).find(|name| shared.contains(name))
 }
 
-fn neighbour(workload: &Workload<'_>, object: &Value, report: &mut Report) {
+fn related_object(workload: &Workload<'_>, object: &Value, report: &mut Report) {
     let original = workload.object;
     let kind = text(&original["kind"]);
     // KEDA's target is a Deployment by default.

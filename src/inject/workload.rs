@@ -58,10 +58,10 @@ impl<'a> Workload<'a> {
             let program = text(&container["command"][0]).rsplit('/').next();
             program == Some("redleader") || matches!(text(&container["name"]), "redleader" | INSTALLER)
         };
-        let has_twin = self.find("apps", "Deployment", &self.new_name).is_some_and(is_added);
+        let has_added_deployment = self.find("apps", "Deployment", &self.new_name).is_some_and(is_added);
         // The injector would add its sidecar to pods with this label.
         let gets_sidecar = !self.new_labels["redleader.dev/inject"].is_null();
-        has_twin || gets_sidecar || all_containers(self.pod).any(runs_redleader)
+        has_added_deployment || gets_sidecar || all_containers(self.pod).any(runs_redleader)
     }
 
     pub(super) fn is_stateful(&self) -> bool {
@@ -70,7 +70,7 @@ impl<'a> Workload<'a> {
 
     /// Returns the objects that may be in the workload's namespace, with their positions. An object without a namespace
     /// gets the one in which it is applied, and charts mix both forms.
-    pub(super) fn neighbours(&self) -> impl Iterator<Item = (usize, &'a Value)> {
+    pub(super) fn in_namespace(&self) -> impl Iterator<Item = (usize, &'a Value)> {
         self.input.iter().enumerate().filter(|(_, object)| self.may_be_in(&object["metadata"]["namespace"]))
     }
 
@@ -80,14 +80,14 @@ impl<'a> Workload<'a> {
         own.is_empty() || text(namespace).is_empty() || own == text(namespace)
     }
 
-    /// Returns the neighbours of one kind that are not Helm hooks.
+    /// Returns the objects of one kind in the namespace that are not Helm hooks.
     pub(super) fn all(&self, group: &str, kind: &str) -> impl Iterator<Item = (usize, &'a Value)> {
-        self.neighbours().filter(move |(_, object)| is_kind(object, group, kind) && !is_hook(object))
+        self.in_namespace().filter(move |(_, object)| is_kind(object, group, kind) && !is_hook(object))
     }
 
-    /// Returns a neighbour, which may be a Helm hook.
+    /// Returns an object in the namespace, which may be a Helm hook.
     pub(super) fn find(&self, group: &str, kind: &str, wanted: &str) -> Option<&'a Value> {
-        self.neighbours()
+        self.in_namespace()
             .map(|(_, object)| object)
             .find(|object| name(object) == wanted && is_kind(object, group, kind))
     }

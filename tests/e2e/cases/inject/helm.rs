@@ -78,11 +78,7 @@ pub fn in_full(cluster: &Cluster, namespace: &str, helm: Helm) {
     let original = adopt_and_roll_back(&shell, &app, &upgrade);
     shell.run(&upgrade);
     let leader = app.wait_leader("first");
-    shell.run(&stop);
-    shell.run(&remove);
-    app.wait_original();
-    app.assert_stopped(&leader);
-    assert_eq!(objects(&shell), original);
+    app.remove_redleader([&stop, &remove], &leader, &original);
     app.discard();
 }
 

@@ -86,6 +86,17 @@ impl<'a> SlowApp<'a> {
         assert!(self.text().contains(&line), "the app in {pod} was killed");
     }
 
+    /// Runs the guide's removal commands, and asserts that the leader stops and only the original [`objects`] remain.
+    #[track_caller]
+    pub fn remove_redleader(&self, commands: [&str; 2], leader: &str, original: &str) {
+        for command in commands {
+            self.shell.run(command);
+        }
+        self.wait_original();
+        self.assert_stopped(leader);
+        assert_eq!(objects(self.shell), original);
+    }
+
     /// Removes the original workload without waiting for its app's stop.
     pub fn discard(self) {
         self.shell.run("kubectl delete deployment,statefulset --all --wait=false");
@@ -157,11 +168,7 @@ pub fn install_and_remove(cluster: &Cluster, namespace: &str, kind: Kind) {
     let pods = shell.workload().pods();
     assert_eq!(pods[0]["spec"]["nodeName"], pods[1]["spec"]["nodeName"], "the claim is ReadWriteOnce");
 
-    shell.run(&stop);
-    shell.run(&remove);
-    app.wait_original();
-    app.assert_stopped(&leader);
-    assert_eq!(objects(&shell), before);
+    app.remove_redleader([&stop, &remove], &leader, &before);
     app.discard();
 }
 
