@@ -31,6 +31,9 @@ pub const MAX_PASSWORD_BYTES: u64 = 64 * 1024;
 pub const MAX_LIST_BYTES: u64 = 64 * 1024;
 /// Maximum size of a PEM file in bytes. A system CA bundle has 250 KiB, or four times that with descriptions.
 pub const MAX_PEM_BYTES: u64 = 4 * 1024 * 1024;
+/// The prefix of redleader's environment variables.
+#[cfg(feature = "lease")]
+pub(crate) const VARIABLE_PREFIX: &str = "REDLEADER_";
 
 /// Timeout for reading a pipe, whose writer may have to query a secret store first.
 const MAX_PIPE_WAIT: Duration = Duration::from_secs(10);

@@ -14,7 +14,7 @@ use super::error::{ConnectError, KubeconfigError};
 use super::kubeconfig::{self, Files, Inherited, Options, ProxyVariables};
 use super::plugin::PluginError;
 use super::token::TokenFile;
-use crate::input::typed;
+use crate::input::{VARIABLE_PREFIX, path, typed};
 
 /// The rule that chooses between the pod's service account and a kubeconfig.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -184,11 +184,9 @@ fn proxy_variables() -> ProxyVariables {
 
 fn inherited() -> Inherited {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    let real = std::env::current_dir().ok();
-    let is_current = |named: &PathBuf| named.is_absolute() && named.canonicalize().ok() == real;
     Inherited {
-        directory: std::env::var_os("PWD").map(PathBuf::from).filter(is_current),
+        directory: path::working_directory(std::env::var_os("PWD")),
         search_path: std::env::var_os("PATH"),
-        own_variables: names.filter(|name| name.starts_with("REDLEADER_")).collect(),
+        own_variables: names.filter(|name| name.starts_with(VARIABLE_PREFIX)).collect(),
     }
 }

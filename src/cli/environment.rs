@@ -10,9 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::flags::{PASSWORD_VARIABLE, POD_VARIABLES, RedisArgs};
 use crate::backend::redis::url::Secret;
-
-/// The prefix of redleader's environment variables.
-pub(super) const PREFIX: &str = "REDLEADER_";
+use crate::input::VARIABLE_PREFIX;
 
 /// Environment variables to set or remove for a child process.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -44,7 +42,7 @@ impl Environment {
     pub fn without_ours() -> Self {
         // Remove unknown variables too: they may belong to another version, or be misspelt and contain a password.
         let found = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-        Self(found.filter(|name| name.starts_with(PREFIX)).map(|variable| (variable, None)).collect())
+        Self(found.filter(|name| name.starts_with(VARIABLE_PREFIX)).map(|variable| (variable, None)).collect())
     }
 
     /// Passes the password by value instead of the file that it was read from.

@@ -3,16 +3,16 @@
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
 
-use super::command::{Cli, Command, ReleaseLockArgs};
+use super::command::{Cli, Command, ReleaseLockArgs, RunArgs};
 use super::environment::Environment;
 use super::error::{self, Stop};
 use super::flags::{EndpointArgs, OWN_CONTROL_VARIABLE, PASSWORD_VARIABLE, POD_VARIABLES, PodArgs, RedisArgs};
 use super::{bare_name, suggestions};
+use crate::input::path::working_directory;
 
 /// Enables the mutant named by MUTANT. The variable has no `REDLEADER_` prefix, so that the reaper inherits it.
 #[cfg(redleader_mutants)]
@@ -66,9 +66,8 @@ fn read_other_variables(command: &mut Command, matches: &ArgMatches) {
             read_pod_variables(&mut args.pod);
             args.release_settings.pass_on::<ReleaseLockArgs>(matches);
             args.work.search_path = std::env::var_os("PATH");
-            args.work.directory = working_directory();
-            args.endpoints.is_listen_default = is_default(matches, "listen");
-            args.app.is_detect_default = is_default(matches, "app_detect");
+            args.work.directory = working_directory(std::env::var_os("PWD"));
+            note_defaults(args, matches);
             // Keep cron jobs quiet: cron mails all output, from every host.
             let is_log_default = is_default(matches, "log_level") && is_default(matches, "log_format");
             if args.work.wait_at_most.is_some() && is_log_default && !io::stderr().is_terminal() {
@@ -113,6 +112,13 @@ fn read_secrets(redis: &mut RedisArgs, matches: &ArgMatches) {
     redis.redis_is_on_argv = matches.value_source("redis") == Some(ValueSource::CommandLine);
 }
 
+/// Records which flags of `run` have their default value.
+pub(super) fn note_defaults(args: &mut RunArgs, matches: &ArgMatches) {
+    args.target.timing.is_ttl_default = is_default(matches, "ttl");
+    args.endpoints.is_listen_default = is_default(matches, "listen");
+    args.app.is_detect_default = is_default(matches, "app_detect");
+}
+
 fn is_default(matches: &ArgMatches, flag: &str) -> bool {
     matches.value_source(flag) == Some(ValueSource::DefaultValue)
 }
@@ -122,13 +128,6 @@ fn read_own_control(endpoints: &mut EndpointArgs, matches: &ArgMatches) {
     if endpoints.control.is_none() && is_default(matches, "listen") {
         endpoints.control = std::env::var_os(OWN_CONTROL_VARIABLE).and_then(|address| address.into_string().ok());
     }
-}
-
-/// Returns the working directory, preferring PWD because it preserves symbolic links such as `current`.
-fn working_directory() -> Option<PathBuf> {
-    let real = std::env::current_dir().ok()?;
-    let is_same = |named: &PathBuf| named.is_absolute() && named.canonicalize().is_ok_and(|path| path == real);
-    Some(std::env::var_os("PWD").map(PathBuf::from).filter(is_same).unwrap_or(real))
 }
 
 /// Falls back to [`POD_VARIABLES`] for unset flags. An empty variable counts as unset, because a manifest entry without

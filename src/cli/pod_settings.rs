@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use clap::parser::ValueSource;
 use clap::{Args as _, FromArgMatches as _};
 
 use super::command::RunArgs;
+use super::parse::note_defaults;
 
 /// Returns the arguments that `run -- CMD` would have with these environment variables. Unknown ones are ignored.
 ///
@@ -18,10 +18,7 @@ pub fn wrapper_args(variables: &BTreeMap<&str, String>) -> Result<RunArgs, Strin
     let describe = |err: clap::Error| format!("the wrapper's settings are invalid: {}", err.kind());
     let matches = run().mut_args(|arg| arg.env(None)).try_get_matches_from(words).map_err(describe)?;
     let mut args = RunArgs::from_arg_matches(&matches).map_err(describe)?;
-    let is_default = |flag| matches.value_source(flag) == Some(ValueSource::DefaultValue);
-    args.target.timing.is_ttl_default = is_default("ttl");
-    args.endpoints.is_listen_default = is_default("listen");
-    args.app.is_detect_default = is_default("app_detect");
+    note_defaults(&mut args, &matches);
     args.target.api.is_for_pod = true;
     Ok(args)
 }

@@ -7,8 +7,8 @@ use clap::CommandFactory as _;
 use strsim::osa_distance;
 
 use super::command::Cli;
-use super::environment::PREFIX;
 use super::flags::{OWN_CONTROL_VARIABLE, PASSWORD_VARIABLE};
+use crate::input::VARIABLE_PREFIX;
 
 /// Environment variables that redleader sets for its child processes, which may run `redleader` themselves.
 const SET_FOR_CHILDREN: [&str; 3] = ["REDLEADER_TOKEN", "REDLEADER_URL", OWN_CONTROL_VARIABLE];
@@ -24,7 +24,7 @@ fn settings() -> Vec<String> {
 /// Returns a warning for each environment variable that is probably a misspelt setting. Values are never shown.
 pub(super) fn unknown_variables() -> Vec<String> {
     let variables = std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value)));
-    let is_similar = |name: &str| name.starts_with(PREFIX) || !after_prefix(name).is_empty();
+    let is_similar = |name: &str| name.starts_with(VARIABLE_PREFIX) || !after_prefix(name).is_empty();
     let found = variables.filter(|(name, value)| is_similar(name) && !is_service_link(name, value));
     let found: Vec<String> = found.map(|(name, _)| name).collect();
     if found.is_empty() { found } else { unknown_settings(found) }
@@ -45,7 +45,7 @@ pub fn unknown_settings(mut names: Vec<String>) -> Vec<String> {
     let warning = |name: &String| {
         let hint = match closest(name, &settings) {
             Some(setting) => format!(": did you mean {setting}?"),
-            None if name.starts_with(PREFIX) => String::new(),
+            None if name.starts_with(VARIABLE_PREFIX) => String::new(),
             // It belongs to another program.
             None => return None,
         };
@@ -59,7 +59,7 @@ pub fn unknown_settings(mut names: Vec<String>) -> Vec<String> {
 fn closest<'a>(name: &str, settings: &'a [String]) -> Option<&'a str> {
     let rests = after_prefix(name);
     let typing_errors = |setting: &'a String| {
-        let own = normalize(&setting[PREFIX.len()..]);
+        let own = normalize(&setting[VARIABLE_PREFIX.len()..]);
         // Other programs have short names that are close to ours.
         let limit = if own.len() < 8 { 1 } else { 2 };
         let near = rests.iter().filter(|(rest, _)| rest.len().abs_diff(own.len()) <= limit);
@@ -69,9 +69,9 @@ fn closest<'a>(name: &str, settings: &'a [String]) -> Option<&'a str> {
     if let Some((_, setting)) = settings.iter().filter_map(typing_errors).min() {
         return Some(setting);
     }
-    let name = name.strip_prefix(PREFIX)?.to_uppercase();
+    let name = name.strip_prefix(VARIABLE_PREFIX)?.to_uppercase();
     let common_words = |setting: &'a String| {
-        let words: Vec<&str> = setting[PREFIX.len()..].split('_').collect();
+        let words: Vec<&str> = setting[VARIABLE_PREFIX.len()..].split('_').collect();
         let common = words.iter().filter(|word| name.split('_').any(|other| **word == other)).count();
         (common > 0).then_some((Reverse(common), words.len(), setting.as_str()))
     };
@@ -80,7 +80,7 @@ fn closest<'a>(name: &str, settings: &'a [String]) -> Option<&'a str> {
 
 /// Returns each possible rest of `name` after the prefix, with the number of typos in that prefix (0 or 1).
 fn after_prefix(name: &str) -> Vec<(String, usize)> {
-    let (prefix, name) = (normalize(PREFIX), normalize(name));
+    let (prefix, name) = (normalize(VARIABLE_PREFIX), normalize(name));
     let ends = name.char_indices().map(|(at, _)| at).skip(prefix.len() - 1).take(3);
     let split = ends.map(|end| name.split_at(end));
     let rest = split.map(|(head, rest)| (rest.to_owned(), osa_distance(head, &prefix)));
@@ -127,8 +127,9 @@ mod tests {
             ("RENEW", "RENEW_EVERY"),
             ("NAMESPACE", "POD_NAMESPACE"),
         ] {
-            let expected = format!("unknown variable {PREFIX}{name}: did you mean {PREFIX}{setting}?");
-            assert_eq!(unknown_settings(vec![format!("{PREFIX}{name}")]), [expected]);
+            let expected =
+                format!("unknown variable {VARIABLE_PREFIX}{name}: did you mean {VARIABLE_PREFIX}{setting}?");
+            assert_eq!(unknown_settings(vec![format!("{VARIABLE_PREFIX}{name}")]), [expected]);
         }
         assert_eq!(unknown_settings(vec!["REDLEADER_TTL".to_owned(), "REDLEADER_REDIS_PASSWORD".to_owned()]), [""; 0]);
         assert_eq!(unknown_settings(vec!["REDLEADER_XYZQ".to_owned()]), ["unknown variable REDLEADER_XYZQ"]);
@@ -152,7 +153,7 @@ mod tests {
             ("REDLEDER_REDIS_PASWORD", "REDIS_PASSWORD"),
             ("RED_LEADER_REDIS_FILE", "REDIS_FILE"),
         ] {
-            let expected = format!("unknown variable {name}: did you mean {PREFIX}{setting}?");
+            let expected = format!("unknown variable {name}: did you mean {VARIABLE_PREFIX}{setting}?");
             assert_eq!(unknown_settings(vec![name.to_owned()]), [expected]);
         }
         for name in [

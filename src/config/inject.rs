@@ -4,7 +4,7 @@ use crate::cli::{self, InjectArgs};
 use crate::config::error::ValueError;
 use crate::config::error_list::{ConfigErrors, FromArgs};
 use crate::config::value;
-use crate::input::typed;
+use crate::input::{VARIABLE_PREFIX, typed};
 use crate::proxy::Protocol;
 
 /// The limit of `--replicas`, which only catches mistakes: every standby reserves the app's resources.
@@ -107,8 +107,9 @@ fn port(text: &str) -> Result<(Protocol, u16), ValueError> {
 }
 
 fn setting(text: &str) -> Result<(String, String), ValueError> {
-    let is_name =
-        |name: &str| name.starts_with("REDLEADER_") && name.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_');
+    let is_name = |name: &str| {
+        name.starts_with(VARIABLE_PREFIX) && name.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_')
+    };
     let form = "must be REDLEADER_NAME=VALUE: set the app's own environment variables in its manifest";
     let pair = text.split_once('=').map(|(name, value)| (typed::trim(name), value));
     let (name, value) = pair.filter(|(name, _)| is_name(name)).ok_or(ValueError::Invalid(form))?;

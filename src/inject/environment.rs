@@ -6,8 +6,7 @@ use serde_json::{Value, json};
 
 use super::fields::{entries, items, text};
 use super::workload::Workload;
-
-const PREFIX: &str = "REDLEADER_";
+use crate::input::VARIABLE_PREFIX;
 
 /// The source of a setting's value.
 #[derive(Clone, PartialEq, Eq)]
@@ -61,7 +60,7 @@ impl Environment {
     }
 
     fn record(&mut self, name: &str, setting: Setting) {
-        if name.starts_with(PREFIX) {
+        if name.starts_with(VARIABLE_PREFIX) {
             self.settings.insert(name.to_owned(), setting);
         }
     }

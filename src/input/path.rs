@@ -1,4 +1,4 @@
-//! Error messages for paths that cannot be opened. A path is quoted only if it cannot be a misplaced secret.
+//! The paths that users give. An error message quotes a path only if it cannot be a misplaced secret.
 
 use std::io;
 use std::path::Path;
@@ -12,6 +12,14 @@ const EXTENSIONS: [&str; 8] = ["pem", "crt", "cer", "key", "p7b", "txt", "conf",
 pub(crate) const NOT_EXPANDED: &str = "only a shell replaces `~` and variables: write the full path";
 /// The hint for PEM content that was given instead of a path.
 pub(crate) const PEM_TEXT: &str = "PEM text, not a path: save it in a file, and name that file";
+
+/// Returns the working directory, preferring the value of PWD because it preserves symbolic links such as `current`.
+#[cfg(feature = "lease")]
+pub(crate) fn working_directory(pwd: Option<std::ffi::OsString>) -> Option<std::path::PathBuf> {
+    let real = std::env::current_dir().ok()?;
+    let is_same = |named: &Path| named.is_absolute() && named.canonicalize().is_ok_and(|path| path == real);
+    Some(pwd.filter(|named| is_same(Path::new(named))).map_or(real, Into::into))
+}
 
 /// Returns true if the parent directory is missing and has an unexpanded `~` or variable in its path.
 pub(crate) fn is_unexpanded(path: &Path) -> bool {

@@ -7,7 +7,7 @@ use rustix::fs::{Access, access};
 
 #[derive(Default)]
 pub(crate) struct Inherited {
-    /// The value of PWD, if it is the working directory. Go prefers it, and so keeps its symbolic links.
+    /// The working directory. Go prefers PWD, and so keeps its symbolic links.
     pub(crate) directory: Option<PathBuf>,
     /// The value of PATH.
     pub(crate) search_path: Option<OsString>,
