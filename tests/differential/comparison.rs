@@ -99,6 +99,7 @@ fn is_comparable(exchange: &Exchange, kind: Kind) -> bool {
         || matches!(reply.end, AppEnd::ResetBeforeHead | AppEnd::ResetInBody);
     // Node.js and nginx abort a response if they notice the FIN before they have written all of it.
     let races_with_fin = exchange.client_end == ClientEnd::HalfCloses && reply.size > 8192;
+    let keeps_http_1_0_open = exchange.version == Version::Http10 && exchange.headers.contains("keep-alive");
     match kind {
         Kind::Scripted => true,
         _ if needs_script => false,
@@ -106,6 +107,8 @@ fn is_comparable(exchange: &Exchange, kind: Kind) -> bool {
         // gunicorn 20 loops forever if a connection ends right after the data of a chunk.
         Kind::Gunicorn => !(exchange.client_leaves() && matches!(exchange.upload, Upload::Chunked(_))),
         Kind::Node => !races_with_fin,
+        // Tornado keeps such a connection open even if only its close could end the response.
+        Kind::Tornado if keeps_http_1_0_open && reply.framing == Framing::Stream => false,
         // Tornado drops even a small response if the FIN arrives with the request.
         Kind::Tornado => exchange.client_end != ClientEnd::HalfCloses,
         // nginx reports a request only at its end, so the client cannot know when to leave.
