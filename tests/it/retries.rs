@@ -12,12 +12,12 @@ use std::time::Duration;
 use proptest::prelude::{ProptestConfig, prop_assert, proptest};
 use test_support::witness::Witness;
 use test_support::{
-    Checker, OverlapMeter, Replica, ReplicaOptions, Servers, TempDir, Timers, eventually, run, setting, stays_true,
-    with_timers,
+    Checker, OverlapMeter, Replica, ReplicaOptions, Rng, Servers, TempDir, Timers, eventually, run, setting,
+    stays_true, with_timers,
 };
 
 const PATIENCE: Duration = Duration::from_mins(2);
-/// The environment variable that marks the child, and names the file with the TTL of each try.
+/// The environment variable that marks the child, and names the file in which each try records a number.
 const TRIES: &str = "RETRY_TEST_TRIES";
 const RUNNER: &str = r#"
     . "$0/scripts/test"
@@ -30,8 +30,8 @@ const RUNNER: &str = r#"
 struct Outcome {
     code: i32,
     summary: String,
-    /// The TTL of each try: `with_timers` doubles it, and a retry by the runner starts over.
-    ttls: Vec<u64>,
+    /// The number that each try has recorded.
+    tries: Vec<u64>,
 }
 
 /// Creates a workspace with the script and the nextest config, whose only test binary is the running one.
@@ -66,13 +66,13 @@ fn workspace() -> TempDir {
     root
 }
 
-/// Runs `first_try` after a host stall, and lets every later try pass. Returns `None` in the child.
+/// Runs `first_try` after a host stall, and lets every later try pass. Returns `None` in the child. Each try
+/// records its TTL: `with_timers` doubles it, and a retry by the runner starts over.
 fn run_once(first_try: impl Fn(Timers)) -> Option<Outcome> {
     if let Some(path) = setting(TRIES) {
         with_timers(|timers| {
-            let mut tries = std::fs::OpenOptions::new().append(true).open(&path).unwrap();
-            let is_first = tries.metadata().unwrap().len() == 0;
-            writeln!(tries, "{}", timers.ttl).unwrap();
+            let is_first = std::fs::metadata(&path).unwrap().len() == 0;
+            record_try(&path, timers.ttl);
             if is_first {
                 let stall = format!("kill -STOP {0}; sleep 0.3; kill -CONT {0}", std::process::id());
                 assert!(Command::new("sh").args(["-c", &stall]).status().unwrap().success());
@@ -81,15 +81,24 @@ fn run_once(first_try: impl Fn(Timers)) -> Option<Outcome> {
         });
         return None;
     }
+    Some(run_script("ci"))
+}
+
+fn record_try(path: &str, number: u64) {
+    writeln!(std::fs::OpenOptions::new().append(true).open(path).unwrap(), "{number}").unwrap();
+}
+
+/// Runs the current test as a child of `scripts/test`.
+fn run_script(scale: &str) -> Outcome {
     let root = workspace();
     let tries = root.write("tries", "");
     let mut bash = Command::new("bash");
-    bash.args(["-c", RUNNER]).arg(root.path()).env(TRIES, &tries);
+    bash.args(["-c", RUNNER]).arg(root.path()).env(TRIES, &tries).env("SCALE", scale).env_remove("SOAK_SEED");
     bash.env("NAME", std::thread::current().name().unwrap()).env("REDLEADER_BIN", test_support::binary());
     let output = run("scripts/test", bash, PATIENCE);
     let (_, summary) = output.stdout.split_once("\n== parts").unwrap_or_else(|| panic!("no summary: {output:?}"));
-    let ttls = std::fs::read_to_string(tries).unwrap().lines().map(|ttl| ttl.parse().unwrap()).collect();
-    Some(Outcome { code: output.code, summary: summary.to_owned(), ttls })
+    let tries = std::fs::read_to_string(tries).unwrap().lines().map(|number| number.parse().unwrap()).collect();
+    Outcome { code: output.code, summary: summary.to_owned(), tries }
 }
 
 #[track_caller]
@@ -97,7 +106,7 @@ fn assert_fails_the_run(violation: &str, first_try: impl Fn(Timers)) {
     let Some(outcome) = run_once(first_try) else { return };
     let is_named = |line: &str| line.starts_with("SAFETY VIOLATION: retries::") && line.contains(violation);
     assert!(outcome.code == 1 && outcome.summary.lines().any(is_named), "{outcome:?}");
-    assert_eq!(outcome.ttls, [1000], "{outcome:?}");
+    assert_eq!(outcome.tries, [1000], "{outcome:?}");
 }
 
 #[track_caller]
@@ -105,7 +114,7 @@ fn assert_is_retried(ttls: [u64; 2], reason: &str, first_try: impl Fn(Timers)) {
     let Some(outcome) = run_once(first_try) else { return };
     let is_named = |line: &str| line.starts_with("retried: retries::") && line.contains(reason);
     assert!(outcome.code == 0 && outcome.summary.lines().any(is_named), "{outcome:?}");
-    assert_eq!(outcome.ttls, ttls, "{outcome:?}");
+    assert_eq!(outcome.tries, ttls, "{outcome:?}");
 }
 
 /// Starts two real replicas that both lead, because each has a Redis node of its own.
@@ -186,7 +195,18 @@ fn one_overlap_fails_the_run_even_if_the_test_misses_a_bound_before_it_checks() 
 fn a_proptest_failure_is_not_retried() {
     let config = || ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
     let Some(outcome) = run_once(|_| proptest!(config(), |(number in 0..10)| prop_assert!(number < 0))) else { return };
-    assert!(outcome.code == 1 && outcome.ttls == [1000], "{outcome:?}");
+    assert!(outcome.code == 1 && outcome.tries == [1000], "{outcome:?}");
+}
+
+#[test]
+#[ignore = "needs cargo-nextest"]
+fn a_retry_in_the_soak_repeats_the_inputs_that_failed() {
+    if let Some(path) = setting(TRIES) {
+        record_try(&path, Rng::seeded("retry").next_u64());
+        panic!("every try fails");
+    }
+    let outcome = run_script("soak");
+    assert!(outcome.code == 1 && outcome.tries == [outcome.tries[0]; 3], "{outcome:?}");
 }
 
 #[test]

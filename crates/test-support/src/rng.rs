@@ -17,14 +17,13 @@ impl Rng {
     }
 
     /// Creates a generator and prints its seed, so that a failure can be reproduced. The seed is `SEED` if that is set.
-    /// Otherwise CI derives it from the test's name, so that every run has the same inputs, and `SCALE=soak` takes it
-    /// from the boot clock.
+    /// Otherwise it follows from the test's name, so that every CI run has the same inputs. `SCALE=soak` adds the
+    /// `SOAK_SEED` that `scripts/test` draws for a run and its retries, or else the boot clock.
     pub fn seeded(test: &str) -> Self {
-        let drawn = || match selection() {
-            Scale::Ci => test.bytes().fold(0, |seed: u64, byte| seed.wrapping_mul(31).wrapping_add(u64::from(byte))),
-            Scale::Soak => super::boot_micros(),
-        };
-        let seed = setting("SEED").and_then(|text| text.parse().ok()).unwrap_or_else(drawn);
+        let number = |name| setting(name).and_then(|text| text.parse().ok());
+        let of_name = test.bytes().fold(0, |seed: u64, byte| seed.wrapping_mul(31).wrapping_add(u64::from(byte)));
+        let of_run = selection().pick(0, number("SOAK_SEED").unwrap_or_else(super::boot_micros));
+        let seed = number("SEED").unwrap_or(of_name.wrapping_add(of_run));
         println!("{test}: SEED={seed}");
         Self::new(seed)
     }
