@@ -224,9 +224,11 @@ impl HttpApp {
                         continue;
                     }
                     _ => {
-                        // Endless headers, which the client must not read to the end.
+                        // Endless headers, which the client must not read to the end. One write for each line
+                        // would be too slow on a busy host to reach the client's limit before its timeout.
+                        let lines = b"x-more: and more\r\n".repeat(1000);
                         let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n");
-                        while stream.write_all(b"x-more: and more\r\n").is_ok() {}
+                        while stream.write_all(&lines).is_ok() {}
                         continue;
                     }
                 };
