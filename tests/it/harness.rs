@@ -32,7 +32,7 @@ fn a_server_of_each_flavour_starts_hangs_dies_and_comes_back_empty_or_with_its_d
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_server_supports_a_password_and_tls_together() {
     let certificates = Certificates::generate();
     let server = Server::start(Flavour::Redis70, ServerOptions::new().password("pa ss").tls(&certificates).ipv6());

@@ -120,7 +120,7 @@ fn redleader(words: &[&str], env: &[(&str, &str)]) -> Output {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_damaged_key_is_not_shown_and_a_readable_one_is_accepted() {
     let certificates = Certificates::generate();
     let server =
@@ -289,7 +289,7 @@ fn a_command_that_is_not_found_is_not_shown() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_secret_that_is_in_use_is_in_no_event_metric_or_log_fake() {
     let secrets = [SECRET, "Yr8Another1Secret0Wu"];
     let mut outputs = Outputs::free_of(&secrets.map(str::as_bytes));

@@ -412,7 +412,7 @@ fn a_list_of_nodes_can_be_written_in_many_ways() {
 
 /// Both the CA file and the client's certificate file may contain several certificates.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn every_certificate_of_a_bundle_is_read() {
     let (ours, other) = (Certificates::generate(), Certificates::generate());
     let server = Server::start(Flavour::Redis70, ServerOptions::new().tls(&ours).args(["--tls-auth-clients", "yes"]));
@@ -477,7 +477,7 @@ fn server_with([cert, key]: &[PathBuf; 2], certificates: &Certificates) -> Serve
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_self_signed_certificate_is_accepted_if_it_is_named() {
     let certificates = Certificates::generate();
     let directory = TempDir::new();
@@ -495,7 +495,7 @@ fn a_self_signed_certificate_is_accepted_if_it_is_named() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_p521_key_is_reported_as_unsupported() {
     let certificates = Certificates::generate();
     let directory = TempDir::new();

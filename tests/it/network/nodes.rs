@@ -144,7 +144,7 @@ fn a_rotated_password_is_read_at_the_next_connect() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn tls_works_with_a_private_ca_and_a_client_certificate() {
     let certificates = Certificates::generate();
     let server = Server::start(

@@ -58,7 +58,7 @@ fn assert_all_fail(replica: &Replica, count: usize, kind: &str, expected: &str) 
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_replica_leads_with_a_private_ca_and_a_client_certificate() {
     let certificates = Certificates::generate();
     let servers = servers(3, || ServerOptions::new().tls(&certificates).args(["--tls-auth-clients", "yes"]));
@@ -74,7 +74,7 @@ fn a_replica_leads_with_a_private_ca_and_a_client_certificate() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn another_ca_is_not_trusted() {
     let (certificates, others) = (Certificates::generate(), Certificates::generate());
     let servers = servers(3, || ServerOptions::new().tls(&certificates));
@@ -106,7 +106,7 @@ fn assert_logged_in_time(replica: &Replica, hint: &str) {
 
 /// Reported against another project: <https://github.com/redis-rs/redis-rs/issues/1533>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_wrong_scheme_is_reported_with_a_hint_within_the_connect_timeout() {
     let in_time = ["--connect-timeout", "500ms", "--log-level", "debug"];
     let plain = Servers::start(3);
@@ -129,7 +129,7 @@ fn a_wrong_scheme_is_reported_with_a_hint_within_the_connect_timeout() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn either_scheme_at_one_wrong_port_of_three_does_not_prevent_a_leader() {
     let certificates = Certificates::generate();
     let plain = Servers::start(2);
@@ -287,7 +287,7 @@ fn credentials_that_are_rotated_node_by_node_cost_no_leadership() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_rotated_certificate_is_read_at_each_connect() {
     let certificates = Certificates::generate();
     let mut servers = servers(1, || ServerOptions::new().tls(&certificates).args(["--tls-auth-clients", "yes"]));
@@ -375,7 +375,7 @@ fn the_currently_valid_certificate_of_a_bundle_is_sent() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_damaged_key_or_certificate_file_is_not_blamed_on_the_server() {
     let certificates = Certificates::generate();
     let server_args = ["--tls-auth-clients", "yes"];

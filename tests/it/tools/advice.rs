@@ -60,7 +60,7 @@ fn protected_mode_of_a_fake_is_not_reported_as_a_wrong_password() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_full_tls_server_is_not_reported_as_a_bad_certificate() {
     let certificates = Certificates::generate();
     let server = Server::start(Flavour::Redis70, ServerOptions::new().tls(&certificates));

@@ -520,7 +520,7 @@ fn nodes_that_do_not_answer_are_reported_with_a_fix() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs openssl: make test"]
 fn a_wrong_scheme_and_a_wrong_certificate_are_reported_in_one_line() {
     let certificates = Certificates::generate();
     let tls = Server::start(Flavour::Redis70, ServerOptions::new().tls(&certificates));
