@@ -103,8 +103,9 @@ impl Window {
         let extended = self.expiries(sound).into_iter().filter(|end| *end > held[0] + length / 2).count();
         assert!(extended >= quorum, "{}: {extended} of {quorum} nodes have extended the key", self.name);
         if self.ask("free", "release", sound) {
-            // On a busy host a release can time out, and the key then has to expire.
-            eventually("a quorum is free", FIRST, || (self.expiries(sound).len() < quorum).then_some(()));
+            // On a busy host a release can time out, and the key then has to expire. While a node hangs, one
+            // remaining key prevents a quorum.
+            eventually("every node is free", FIRST, || self.expiries(sound).is_empty().then_some(()));
         }
     }
 
@@ -123,7 +124,10 @@ impl Window {
         }
         let trouble = match end {
             End::Done => return true,
-            End::Stuck => format!("over {} s", PATIENCE.as_secs()),
+            End::Stuck => {
+                println!("{}: {request}: timed out with {} healthy nodes", self.name, sound.len());
+                format!("over {} s", PATIENCE.as_secs())
+            }
             End::Failed(err) => {
                 println!("{}: {request}: {err}", self.name);
                 "fails".to_owned()
