@@ -278,9 +278,15 @@ fn a_leader_steps_down_by_its_deadline_if_fake_nodes_send_invalid_replies() {
         stays_true("it leads while the fake nodes vote", TTL * 3 / 2, || replica.leads());
         broken.store(true, Ordering::SeqCst);
         let from = boot_ms();
-        let until = eventually("it is no longer ready", BRIEF, || {
+        // Only a probe that finds it ready proves anything. On a busy host, the next probe can be late.
+        let mut until = from;
+        eventually("it is no longer ready", BRIEF, || {
             let before = boot_ms();
-            (!replica.leads()).then_some(before)
+            if !replica.leads() {
+                return Some(());
+            }
+            until = before;
+            None
         });
         assert!(until - from <= 1000, "{what}: ready for {} ms, longer than the TTL", until - from);
         stays_true("it is never ready again", TTL, || !replica.leads());
