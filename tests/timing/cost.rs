@@ -2,10 +2,14 @@
 
 use test_support::candidates::{LOCK, PATIENCE};
 use test_support::locker::ms;
-use test_support::{Proxy, Servers, boot_ms, figure, let_time_pass, scale, with_timers};
+use test_support::{Proxy, Scale, Servers, boot_ms, figure, let_time_pass, scale, with_timers};
 
-/// With the default TTL, this is 0.3 requests per second.
-const MAX_PER_TTL: f64 = 2.4;
+/// A standby sleeps for a random 0.4 to 0.6 TTL between lock checks.
+const MAX_CHECKS_PER_TTL: f64 = 2.5;
+const CHECKS_PER_SURVEY: usize = 10;
+const REQUESTS_PER_SURVEY: usize = 2;
+/// The limit of the mean rate. The random sleeps even out only over the soak's many TTLs.
+const MAX_MEAN_PER_TTL: f64 = 2.4;
 
 #[test]
 #[ignore = "needs redis-server"]
@@ -22,10 +26,21 @@ fn a_standby_at_rest_asks_each_node_about_twice_in_a_ttl() {
         let began = boot_ms();
         proxies.iter().for_each(Proxy::clear);
         let_time_pass("requests are counted", ms(timers.ttl * scale().pick(4, 300)));
-        let requests = proxies.iter().map(|proxy| proxy.seen().len()).max().unwrap() as f64;
+        let seen: Vec<_> = proxies.iter().map(Proxy::seen).collect();
         let ttls = (boot_ms() - began) as f64 / timers.ttl as f64;
-        // Counting may begin just before a lock check.
-        assert!((1.0..MAX_PER_TTL * ttls + 1.0).contains(&requests), "{requests} requests in {ttls} ttl");
-        figure("a standby's requests to each node", &format!("{:.1} in a ttl", requests / ttls));
+        for requests in &seen {
+            let checks = requests.iter().filter(|request| request.name == "EVALSHA").count();
+            // Counting may begin just before a lock check or a survey.
+            let max_checks = MAX_CHECKS_PER_TTL * ttls + 1.0;
+            let max_others = REQUESTS_PER_SURVEY * (checks / CHECKS_PER_SURVEY + 1);
+            assert!((1.0..=max_checks).contains(&(checks as f64)), "{checks} lock checks in {ttls} ttl");
+            let others = requests.len() - checks;
+            assert!(others <= max_others, "{others} other requests alongside {checks} lock checks");
+        }
+        let mean = seen.iter().map(Vec::len).max().unwrap() as f64 / ttls;
+        if scale() == Scale::Soak {
+            assert!(mean < MAX_MEAN_PER_TTL, "{mean} requests per ttl");
+        }
+        figure("a standby's requests to each node", &format!("{mean:.1} in a ttl"));
     });
 }
