@@ -28,13 +28,12 @@ mod world;
 
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
-use std::str::FromStr;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use run::Run;
 use schedule::Schedule;
-use test_support::{Rng, Scale, binary, boot_micros, figure, mutant_binary, scale, selection, setting};
+use test_support::{Rng, Scale, binary, boot_micros, figure, mutant_binary, numeric_setting, scale, selection};
 use totals::Totals;
 
 /// The number of schedules that a fast host runs concurrently.
@@ -97,13 +96,13 @@ fn without_the_quarantine_the_same_seeds_make_two_leaders() {
 /// Returns `SEED` if it is set, and otherwise the scale's number of seeds, drawn from `BASE`.
 fn seeds(in_ci: usize) -> Vec<u64> {
     static BASE: OnceLock<u64> = OnceLock::new();
-    let count = number("SCHEDULES");
-    if let Some(seed) = number("SEED") {
+    let count = numeric_setting("SCHEDULES");
+    if let Some(seed) = numeric_setting("SEED") {
         return (0..count.unwrap_or(1)).map(|_| seed).collect();
     }
     let base = *BASE.get_or_init(|| {
         let drawn = || if selection() == Scale::Ci { 1 } else { boot_micros() % 1_000_000_000 };
-        let base = number("BASE").unwrap_or_else(drawn);
+        let base = numeric_setting("BASE").unwrap_or_else(drawn);
         println!("all seeds are drawn from BASE={base}");
         base
     });
@@ -111,16 +110,10 @@ fn seeds(in_ci: usize) -> Vec<u64> {
     (0..count.unwrap_or_else(|| scale().pick(in_ci as u64, 10_000))).map(|_| rng.next_u64() >> 16).collect()
 }
 
-/// Returns the value of a numeric environment variable, if it is set.
-fn number<T: FromStr>(name: &str) -> Option<T> {
-    let parse = |text: String| text.parse().unwrap_or_else(|_| panic!("{name} must be a number: {text}"));
-    setting(name).map(parse)
-}
-
 /// Returns the number of schedules that run concurrently. `scripts/test` sets `JOBS` to the number of integration tests
 /// that this host can run at once, and a schedule has about as many processes as two of them.
 fn concurrency() -> usize {
-    number::<usize>("JOBS").map_or(MAX_CONCURRENCY, |jobs| (jobs / 2).clamp(1, MAX_CONCURRENCY))
+    numeric_setting::<usize>("JOBS").map_or(MAX_CONCURRENCY, |jobs| (jobs / 2).clamp(1, MAX_CONCURRENCY))
 }
 
 /// Calls `each` for the seeds in order, several at a time, until a call returns false.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use test_support::{ReplicaOptions, SOON, boot_ms, eventually, figure, percentile, scale, setting, stays_true};
+use test_support::{ReplicaOptions, SOON, boot_ms, eventually, figure, numeric_setting, percentile, scale, stays_true};
 
 use crate::callers::at_fixed_rate;
 use crate::journal::Journal;
@@ -51,7 +51,7 @@ fn callers_are_served_within_one_and_a_half_ttls_of_a_frozen_leader() {
 #[test]
 #[ignore = "needs Go: make soak"]
 fn request_load_causes_no_step_down() {
-    let minutes = setting("MINUTES").map_or(scale().pick(1, 30), |minutes| minutes.parse().unwrap());
+    let minutes = numeric_setting("MINUTES").unwrap_or(scale().pick(1, 30));
     let nodes = start_nodes();
     let pods = start_three(&nodes.urls());
     let leader = leader_of(&pods);

@@ -1,11 +1,17 @@
 //! Reporting of measurements, and test settings from environment variables.
 
 use std::io::Write;
+use std::str::FromStr;
 
 /// Returns an environment variable if it is set and not empty.
 #[expect(clippy::disallowed_methods, reason = "the rule covers product code, not test settings")]
 pub fn setting(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// Returns a numeric [`setting`]. Panics on other text, because a mistyped seed would replay another run.
+pub fn numeric_setting<T: FromStr>(name: &str) -> Option<T> {
+    setting(name).map(|text| text.parse().unwrap_or_else(|_| panic!("{name} must be a number, not {text}")))
 }
 
 /// Prints a figure, and appends it to the file that `REDLEADER_FIGURES` names, which `make test` shows at its end.

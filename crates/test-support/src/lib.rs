@@ -89,7 +89,7 @@ pub use safety::{record_retry, record_violation, violation};
 pub use server::{Data, Flavour, Server, ServerOptions, Servers};
 pub use setup::cache;
 pub use temp::TempDir;
-pub use test_model::figures::{self, figure, percentile, setting};
+pub use test_model::figures::{self, figure, numeric_setting, percentile, setting};
 pub use timers::{Timers, longest_stall, measure_stalls, with_timers, with_timers_from};
 pub use tunnel::Tunnel;
 pub use wait::{AT_ONCE, BRIEF, LONG, SLOW, SOON, boot_micros, boot_ms, eventually, let_time_pass, stays_true};

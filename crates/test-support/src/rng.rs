@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::figures::setting;
+use crate::figures::{numeric_setting, setting};
 
 use test_model::rng::Rng64;
 
@@ -20,10 +20,9 @@ impl Rng {
     /// Otherwise it follows from the test's name, so that every CI run has the same inputs. `SCALE=soak` adds the
     /// `SOAK_SEED` that `scripts/test` draws for a run and its retries, or else the boot clock.
     pub fn seeded(test: &str) -> Self {
-        let number = |name| setting(name).and_then(|text| text.parse().ok());
         let of_name = test.bytes().fold(0, |seed: u64, byte| seed.wrapping_mul(31).wrapping_add(u64::from(byte)));
-        let of_run = selection().pick(0, number("SOAK_SEED").unwrap_or_else(super::boot_micros));
-        let seed = number("SEED").unwrap_or(of_name.wrapping_add(of_run));
+        let of_run = selection().pick(0, numeric_setting("SOAK_SEED").unwrap_or_else(super::boot_micros));
+        let seed = numeric_setting("SEED").unwrap_or(of_name.wrapping_add(of_run));
         println!("{test}: SEED={seed}");
         Self::new(seed)
     }

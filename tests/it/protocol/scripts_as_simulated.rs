@@ -15,7 +15,9 @@ use redleader_core::reply::{Answer, Claim, Ended, Kind, Operation, Outcome, RunI
 use crate::lock_client::{claim, settings};
 use crate::servers::histories::{demote, promote};
 use test_support::resp::{self, Client};
-use test_support::{Data, Flavour, Port, Rng, Server, ServerOptions, Value, figure, let_time_pass, scale, setting};
+use test_support::{
+    Data, Flavour, Port, Rng, Server, ServerOptions, Value, figure, let_time_pass, numeric_setting, scale,
+};
 
 use test_model::mutant::{Component, Mutant};
 use test_model::node::{Lock, NodeState, State, apply};
@@ -569,7 +571,7 @@ fn differences(
 }
 
 fn seed() -> u64 {
-    setting("SEED").and_then(|text| text.parse().ok()).unwrap_or_else(|| Rng::seeded("scripts as simulated").next_u64())
+    numeric_setting("SEED").unwrap_or_else(|| Rng::seeded("scripts as simulated").next_u64())
 }
 
 fn compare(flavour: Flavour) {

@@ -12,7 +12,7 @@ use crate::fault::{KINDS, names};
 use crate::trace::Trace;
 use crate::world::World;
 use crate::{app, failure_modes, lease, replication};
-use test_model::figures::{figure, setting};
+use test_model::figures::{figure, numeric_setting, setting};
 use test_model::mutant::{Component, Mutant, activate_in_core};
 
 /// Returns the start time of a run, for the printed figures and `SECONDS`. No history depends on it.
@@ -56,10 +56,6 @@ pub struct Range {
     pub seconds: Option<u64>,
     /// The number of failures after which the run stops.
     pub failures: usize,
-}
-
-pub fn numeric_setting(name: &str) -> Option<u64> {
-    setting(name).map(|value| value.parse().unwrap_or_else(|_| panic!("{name} must be a number, not {value}")))
 }
 
 /// Returns the number of seeds for a plain `cargo test`, `SCALE=ci` or `SCALE=soak`.
@@ -209,7 +205,7 @@ impl Totals {
 /// Prints the timeline of one history. `LINES` limits its length.
 fn replay(seed: u64, mutant: Option<Mutant>, faults: u64) -> Option<Failure> {
     let (world, failure) = history(seed, mutant, Trace::on(), faults, steps());
-    let lines = numeric_setting("LINES").map_or(LINES, |lines| usize::try_from(lines).unwrap());
+    let lines = numeric_setting("LINES").unwrap_or(LINES);
     println!("seed {seed}, profile: {:?}", world.profile);
     println!("enabled faults: {}", names(world.profile.faults).join(", "));
     for line in world.trace.last(lines) {
@@ -256,7 +252,7 @@ fn histories_with_failing_apps_elect_a_working_replica_and_honour_each_validity(
 /// Each documented assumption is necessary: violating it produces two leaders.
 #[test]
 fn each_violated_assumption_produces_two_leaders() {
-    if numeric_setting("SEED").is_none() {
+    if setting("SEED").is_none() {
         report_mutants("violated assumption", &Mutant::LIMITS);
     }
 }
