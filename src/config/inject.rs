@@ -86,7 +86,7 @@ fn items(lists: &[String]) -> impl Iterator<Item = &str> {
 fn image(text: &str) -> Result<&str, ValueError> {
     let image = value::plain(text)?;
     if !image.chars().all(|ch| ch.is_ascii_alphanumeric() || "._-/:@[]".contains(ch)) || image.contains("://") {
-        return Err(ValueError::Invalid("must be an image, such as registry.example/redleader:0.6.0"));
+        return Err(ValueError::Invalid("must be an image, such as registry.example/redleader:0.7.0"));
     }
     let tag = image.rsplit_once(':').map_or("", |(_, tag)| tag.trim_start_matches('v'));
     if ["0.2.", "0.3.", "0.4.", "0.5."].iter().any(|older| tag.starts_with(older)) {
