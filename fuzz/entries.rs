@@ -11,27 +11,27 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use clap::Parser as _;
-use redleader::app_health::Probe;
 use redleader::backend::redis::replica_info::ReplicaInfo;
 use redleader::backend::redis::script;
 use redleader::backend::redis::url::NodeUrl;
 use redleader::backend::redis::url_list;
-use redleader::cli::{Cli, Command};
 use redleader::clock::Moment;
-use redleader::commands;
-use redleader::config::{
+use redleader::driver::app_fault::AppFault;
+use redleader::driver::watch::{Publisher, channel};
+use redleader::input::{self, Section};
+use redleader::metrics::Metrics;
+use redleader::program::app_health::Probe;
+use redleader::program::cli::{Cli, Command};
+use redleader::program::commands;
+use redleader::program::config::{
     CompletionsConfig, Config, ConfigError, DemoConfig, DoctorConfig, DrainConfig, FenceConfig, FromArgs, InjectConfig,
     InstallConfig, LabelLeaderConfig, ReleaseLockConfig, ReplicasConfig, ResignConfig, StatusConfig, WaitConfig,
 };
-use redleader::driver::app_fault::AppFault;
-use redleader::driver::watch::{Publisher, channel};
-use redleader::http::client::Method;
-use redleader::http::{ControlAddress, Endpoints, Reporter, bind_tcp, control, public, serve};
-use redleader::inject;
-use redleader::input::{self, Section};
-use redleader::metrics::Metrics;
-use redleader::output::lines::{self, Lines, MAX_BYTES};
-use redleader::proxy::greeting::{Answer as PeerAnswer, Greeting};
+use redleader::program::http::client::Method;
+use redleader::program::http::{ControlAddress, Endpoints, Reporter, bind_tcp, control, public, serve};
+use redleader::program::inject;
+use redleader::program::output::lines::{self, Lines, MAX_BYTES};
+use redleader::program::proxy::greeting::{Answer as PeerAnswer, Greeting};
 use redleader_core::name::{Identity, Owner, Replica};
 use redleader_core::reply::{Claim, Ended, Operation, Outcome, Verdict};
 use redleader_core::timing::{Timing, TimingConfig};
@@ -222,7 +222,7 @@ pub fn control_answer(bytes: &[u8]) {
         }
         Err(error) => error.to_string(),
     };
-    let shown = redleader::output::lines::Lines::from(shown);
+    let shown = redleader::program::output::lines::Lines::from(shown);
     assert!(shown.chars().all(|ch| ch == '\n' || !ch.is_control()), "{shown:?}");
 }
 

@@ -76,37 +76,7 @@ pub mod api_server;
 pub mod api_code;
 #[cfg(feature = "program")]
 #[doc(hidden)]
-pub mod app_health;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod cli;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod commands;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod config;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod http;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod inject;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod kubernetes;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod leadership_file;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod output;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod proxy;
-#[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod supervisor;
+pub mod program;
 #[doc(hidden)]
 pub mod backoff;
 mod random;

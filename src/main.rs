@@ -4,16 +4,16 @@ use std::fmt::Display;
 use std::io::Write as _;
 
 use redleader::api_server::{has_plugins, kill_plugins};
-use redleader::cli::{self, Command};
-use redleader::commands::{
+use redleader::program::cli::{self, Command};
+use redleader::program::commands::{
     CommandOutput, Stream, completions, demo, die_with_parent, doctor, drain, inject, install, label_leader,
     release_lock, replicas, resign, status, wait,
 };
-use redleader::config::{Checked, Config, FenceConfig, FromArgs};
-use redleader::output::exit::ExitCode;
-use redleader::output::lines::Lines;
-use redleader::output::log;
-use redleader::supervisor::watchdog;
+use redleader::program::config::{Checked, Config, FenceConfig, FromArgs};
+use redleader::program::output::exit::ExitCode;
+use redleader::program::output::lines::Lines;
+use redleader::program::output::log;
+use redleader::program::supervisor::watchdog;
 use tokio::signal::unix::{SignalKind, signal};
 
 fn main() {
@@ -78,7 +78,7 @@ fn run(config: Config) -> u8 {
     if let Err(error) = log::start(config.log) {
         return fail(error, ExitCode::Failed);
     }
-    redleader::commands::run::run(config)
+    redleader::program::commands::run::run(config)
         .unwrap_or_else(|error| fail(format_args!("redleader: {error}"), error.exit_code()))
 }
 

@@ -13,11 +13,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::CommandFactory;
-use redleader::cli::Cli;
-use redleader::http::{Report, Reporter};
-use redleader::kubernetes::{PodName, Settings};
 use redleader::metrics::publishing::{Code, Target};
-use redleader::output::exit::ExitCode;
+use redleader::program::cli::Cli;
+use redleader::program::http::{Report, Reporter};
+use redleader::program::kubernetes::{PodName, Settings};
+use redleader::program::output::exit::ExitCode;
 use redleader_core::event::{AcquireOutcome, ExtendOutcome, ReleaseOutcome, StepDown};
 use redleader_core::leadership::{State, Vote};
 use redleader_core::reply::{Kind, Op};
@@ -49,8 +49,8 @@ fn every_route_is_in_its_table() {
         text.split(".route(").skip(1).map(|rest| rest.split('"').nth(1).unwrap().to_owned()).collect()
     };
     let listed = |header| first_cells(HTTP, header).into_iter().collect::<BTreeSet<String>>();
-    assert_eq!(listed("| path | response |"), served("src/http.rs"));
-    assert_eq!(listed("| path | action |"), served("src/http/control.rs"));
+    assert_eq!(listed("| path | response |"), served("src/program/http.rs"));
+    assert_eq!(listed("| path | action |"), served("src/program/http/control.rs"));
 }
 
 #[test]

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use clap::{Arg, Command, CommandFactory};
-use redleader::cli::Cli;
 use redleader::clock::Moment;
 use redleader::metrics::publishing::Target;
 use redleader::metrics::{DEFINITIONS, Metrics};
+use redleader::program::cli::Cli;
 use redleader_core::event::StepDown;
 use redleader_core::leadership::{Belief, Holder, Leadership, NodeView, State, Vote};
 use redleader_core::name::{Owner, Replica};

@@ -34,9 +34,12 @@ fn both_crates_can_be_packaged_with_what_they_include() {
     };
     package("--no-verify");
     let files = package("--list");
-    for file in
-        ["docs/guides/rust.md", "examples/election.rs", "src/backend/redis/script/acquire.lua", "src/http/page.css"]
-    {
+    for file in [
+        "docs/guides/rust.md",
+        "examples/election.rs",
+        "src/backend/redis/script/acquire.lua",
+        "src/program/http/page.css",
+    ] {
         assert!(files.lines().any(|line| line == file), "{file}");
     }
 }

@@ -30,14 +30,14 @@ fn only_the_command_line_reads_the_environment() {
     // This file reads an environment variable only in builds with mutants.
     let with_mutants = "src/clock.rs";
     for file in sources().into_iter().filter(|file| {
-        !file.starts_with("src/cli")
-            && file != Path::new("src/cli.rs")
+        !file.starts_with("src/program/cli")
+            && file != Path::new("src/program/cli.rs")
             && file != Path::new(with_mutants)
             && file != Path::new("src/api_server/cluster.rs")
     }) {
         for (number, line) in code(&file) {
             let read = ["env::var", "env::vars", "env::args"].iter().any(|path| line.contains(path));
-            assert!(!read, "{}:{number}: only src/cli reads environment and arguments", file.display());
+            assert!(!read, "{}:{number}: only src/program/cli reads environment and arguments", file.display());
         }
     }
 }

@@ -247,7 +247,7 @@ fn milliseconds(duration: &str) -> u64 {
 }
 
 /// The time limit of `redleader drain`, and the extra time that an election gets to shut down. Both mirror constants in
-/// src/commands.
+/// src/program/commands.
 const DRAIN_MILLIS: u64 = 5000;
 const LAST_WAIT_MILLIS: u64 = 2000;
 

@@ -334,7 +334,8 @@ fn routes(binary: &Path) -> Vec<String> {
     // scripts/build-binaries names each binary after its release. Any other binary stands for the newest release.
     let release = binary.file_name().and_then(|name| Released::named(name.to_str()?)).unwrap_or_else(Released::newest);
     let Some(sources) = release.sources() else { return Vec::new() };
-    let files = ["src/http.rs", "src/http/mod.rs", "src/program/http/mod.rs"].map(|file| sources.join(file));
+    let files = ["src/http.rs", "src/http/mod.rs", "src/program/http.rs", "src/program/http/mod.rs"]
+        .map(|file| sources.join(file));
     let file = files.iter().find(|file| file.exists()).unwrap_or_else(|| panic!("none of {files:?} exists"));
     let source = std::fs::read_to_string(file).unwrap();
     let after =

@@ -12,7 +12,7 @@ use proptest::prelude::{Just, Strategy, any};
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestCaseError, TestRunner};
 use proptest::{prop_oneof, string::string_regex};
-use redleader::output::lines::{Lines, MAX_BYTES};
+use redleader::program::output::lines::{Lines, MAX_BYTES};
 use redleader_core::reply::{Ended, Operation, Outcome};
 
 use crate::lock_client::{LockClient, acquire, claim, extend, lock_check, observe, release, settings};

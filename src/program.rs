@@ -1,0 +1,13 @@
+//! The modules of the `redleader` binary. They use the library, and the library never uses them.
+
+pub mod app_health;
+pub mod cli;
+pub mod commands;
+pub mod config;
+pub mod http;
+pub mod inject;
+pub mod kubernetes;
+pub mod leadership_file;
+pub mod output;
+pub mod proxy;
+pub mod supervisor;

@@ -1,0 +1,97 @@
+//! The checks over the network. An HTTP check sends a GET request, and reads only the head of the response.
+
+use std::net::{SocketAddr, ToSocketAddrs as _};
+
+use axum::http::header::{HOST, LOCATION};
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
+use tokio::net::TcpStream;
+use url::{Host, Url};
+
+use super::blocking::BlockingCall;
+use super::failure::Failure;
+use super::tls;
+use crate::program::http::client::{self, Response};
+
+/// The kubelet's limit of requests in one check.
+const MAX_REQUESTS: usize = 10;
+
+/// Passes if the status is 2xx.
+pub(super) async fn get(url: &Url, call: &mut BlockingCall) -> Result<(), Failure> {
+    let status = request(url, &HeaderMap::new(), call).await?.status;
+    if status.is_success() { Ok(()) } else { Err(Failure::Status(status)) }
+}
+
+/// Applies the kubelet's rules: follows redirects on the same host, and passes if the last status is 200 to 399.
+pub(super) async fn probe(first: &Url, headers: &HeaderMap, call: &mut BlockingCall) -> Result<(), Failure> {
+    let mut url = first.clone();
+    let mut headers = headers.clone();
+    for _ in 0..MAX_REQUESTS {
+        let response = request(&url, &headers, call).await?;
+        let status = response.status;
+        let Some(location) = location(&response) else {
+            return if status.is_success() || status.is_redirection() { Ok(()) } else { Err(Failure::Status(status)) };
+        };
+        url = url.join(&location).map_err(|_| Failure::Redirect("its target is no valid URL"))?;
+        if url.host() != first.host() {
+            return Ok(());
+        }
+        if !["http", "https"].contains(&url.scheme()) {
+            return Err(Failure::Redirect("its target is not HTTP"));
+        }
+        // The probe's own `Host` stays only with a relative target.
+        if Url::parse(&location).is_ok() {
+            headers.remove(HOST);
+        }
+    }
+    Err(Failure::Redirect("it is the tenth in a row"))
+}
+
+/// Returns the target of a redirect that clients follow.
+fn location(response: &Response) -> Option<String> {
+    let followed = [
+        StatusCode::MOVED_PERMANENTLY,
+        StatusCode::FOUND,
+        StatusCode::SEE_OTHER,
+        StatusCode::TEMPORARY_REDIRECT,
+        StatusCode::PERMANENT_REDIRECT,
+    ];
+    let target = response.headers.get(LOCATION).filter(|it| !it.is_empty() && followed.contains(&response.status))?;
+    Some(String::from_utf8_lossy(target.as_bytes()).into_owned())
+}
+
+async fn request(url: &Url, headers: &HeaderMap, call: &mut BlockingCall) -> Result<Response, Failure> {
+    let host = url.host().map_or(Host::Domain(String::new()), |host| host.to_owned());
+    let stream = connect(&host, url.port_or_known_default().unwrap_or(80), call).await?;
+    let authority = url.port().map_or_else(|| host.to_string(), |port| format!("{host}:{port}"));
+    let mut request = client::request(Method::GET, &authority, target(url));
+    request.headers_mut().extend(headers.clone());
+    // An empty value removes a default header, except that a request needs its `Host`.
+    for (name, _) in headers.iter().filter(|(name, value)| value.is_empty() && **name != HOST) {
+        request.headers_mut().remove(name);
+    }
+    if url.scheme() == "https" {
+        let stream = tls::connect(stream, url.domain()).await.map_err(Failure::Tls)?;
+        return Ok(client::send(stream, request, None).await?);
+    }
+    Ok(client::send(stream, request, None).await?)
+}
+
+/// Opens a TCP connection.
+pub(super) async fn connect(host: &Host, port: u16, call: &mut BlockingCall) -> Result<TcpStream, Failure> {
+    let addresses: Vec<SocketAddr> = match host {
+        Host::Ipv4(address) => vec![(*address, port).into()],
+        Host::Ipv6(address) => vec![(*address, port).into()],
+        Host::Domain(name) => {
+            let name = name.clone();
+            let look_up = move || Ok((name.as_str(), port).to_socket_addrs()?.collect());
+            call.run(look_up).await.map_err(Failure::Name)?
+        }
+    };
+    TcpStream::connect(&*addresses).await.map_err(Failure::Connect)
+}
+
+fn target(url: &Url) -> Uri {
+    let target = url.query().map_or_else(|| url.path().to_owned(), |query| format!("{}?{query}", url.path()));
+    // The path and query of a parsed URL are also a valid URI.
+    target.parse().unwrap_or_default()
+}

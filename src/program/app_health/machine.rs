@@ -1,0 +1,312 @@
+//! The state machine of the app's health. It does no IO and reads no clock: each [`Observation`] comes with the time,
+//! and the result is a list of [`Action`]s.
+//!
+//! ```text
+//! Standby ─► Elected ─► Starting ─► Serving ◄─► Reopening
+//!                          ▲
+//!                        Exited ◄── CMD exits in one of these three phases
+//! ```
+//!
+//! A verdict in any phase of a leadership leads to `Failed`, and the end of the leadership to `Standby`.
+//! [`Machine::verdict`] is the only place that decides that a leader's app has failed.
+
+mod observation;
+mod action;
+mod campaign;
+mod liveness;
+mod report;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use super::cause::Cause;
+use super::settings::{AppReady, WatchedApp};
+use crate::clock::Moment;
+use crate::program::proxy::Startup;
+pub(super) use action::{Action, Event};
+use campaign::Campaign;
+use liveness::Liveness;
+pub(super) use observation::{Observation, Situation};
+use redleader_core::event::StepDown;
+use redleader_core::reply::Token;
+use redleader_core::request::Request;
+
+/// The cooldown after a startup check has timed out, in which another replica can win.
+const COOLDOWN: Duration = Duration::from_secs(1);
+/// The time for which an app must serve until its next failure no longer counts as one in a row.
+const RECOVERED_AFTER: Duration = Duration::from_mins(1);
+/// The time for which a standby reports the last failure of CMD, which it cannot check again.
+pub(super) const REMEMBERED_FOR: Duration = Duration::from_hours(1);
+
+/// The app's phase. `since` is the start of the outage, which belongs to the leadership and not to one run of CMD.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// The replica does not lead.
+    Standby,
+    /// The replica leads, and nothing has started the app or opened the gate yet.
+    Elected,
+    /// The app has not served yet, so a closed port means a slow start.
+    Starting { since: Moment },
+    /// The app has served from this time on.
+    Serving { from: Moment },
+    /// The app has been running, so a closed port means that it is dead.
+    Reopening { since: Moment },
+    /// CMD has exited, and `--on-exit` decides what follows.
+    Exited { since: Moment },
+    /// The replica has been asked to step down.
+    Failed,
+}
+
+/// The app's consecutive failures on this replica, across leaderships.
+#[derive(Clone, Debug)]
+struct Failures {
+    count: u32,
+    last: Cause,
+    at: Moment,
+}
+
+/// The decision that the leader steps down. Only app detection gives no cause, because it has logged its own.
+struct Verdict {
+    reason: StepDown,
+    cause: Option<Cause>,
+}
+
+/// The app's health on one replica.
+#[derive(Debug)]
+pub(super) struct Machine {
+    app: WatchedApp,
+    campaign: Campaign,
+    token: Option<Token>,
+    phase: Phase,
+    /// The last finding of the ports or of the startup check, while the app does not serve.
+    fault: Option<Cause>,
+    /// The start of the outage, or the last time in it at which a port was open.
+    open_at: Moment,
+    /// True if the outage was last logged as a start, and false if as a fault.
+    logged_as_start: Option<bool>,
+    liveness: Option<Liveness>,
+    failures: Option<Failures>,
+}
+
+impl Machine {
+    pub(super) fn new(app: WatchedApp, ready: Option<&AppReady>, now: Moment) -> Self {
+        Self {
+            campaign: Campaign::new(ready, app.dead_after, now),
+            app,
+            token: None,
+            phase: Phase::Standby,
+            fault: None,
+            open_at: now,
+            logged_as_start: None,
+            liveness: None,
+            failures: None,
+        }
+    }
+
+    /// Applies an observation.
+    pub(super) fn handle(&mut self, observation: Observation, situation: Situation) -> Vec<Action> {
+        self.follow_leadership(situation);
+        let now = situation.now;
+        let mut actions = Vec::new();
+        match observation {
+            Observation::Nothing => {}
+            Observation::Health(result) => actions = self.campaign.handle_health(result),
+            Observation::Presence(presence) => actions = self.campaign.handle_presence(presence, situation),
+            Observation::Started => self.handle_start(now),
+            Observation::Startup(Ok(())) => actions.extend(self.handle_serving(now).map(Action::Log)),
+            Observation::Startup(Err(cause)) => actions.extend(self.handle_fault(cause, now).map(Action::Log)),
+            Observation::PortsClosed if matches!(self.phase, Phase::Serving { .. }) => {
+                self.enter(Phase::Reopening { since: now }, now);
+            }
+            Observation::PortsClosed => {}
+            Observation::Liveness(result) => {
+                let event = self.liveness.as_mut().and_then(|liveness| liveness.handle(result, now));
+                actions.extend(event.map(Action::Log));
+            }
+            Observation::Exited => self.handle_exit(now),
+            Observation::Outcome(Ok(())) => self.failures = None,
+            Observation::Outcome(Err(code)) => self.count_failure(Cause::Exit(code), now),
+        }
+        if let Some(verdict) = self.verdict(situation) {
+            actions.extend(self.step_down(verdict, now));
+        }
+        actions
+    }
+
+    fn follow_leadership(&mut self, Situation { now, token, .. }: Situation) {
+        if self.phase == Phase::Standby {
+            self.failures.take_if(|failures| now.since(failures.at) >= REMEMBERED_FOR);
+        }
+        if token == self.token {
+            return;
+        }
+        self.token = token;
+        if matches!(self.phase, Phase::Serving { .. }) {
+            self.failures = None;
+        }
+        // A sidecar's standby keeps its fault, so that users can see why the leader has changed.
+        let was_faulty = self.phase == Phase::Failed || self.is_refusing(now);
+        let fault = self.fault.take().filter(|_| was_faulty && token.is_none() && !self.app.has_command);
+        self.enter(if token.is_some() { Phase::Elected } else { Phase::Standby }, now);
+        self.fault = fault;
+        self.liveness = None;
+    }
+
+    fn enter(&mut self, phase: Phase, now: Moment) {
+        if matches!(self.phase, Phase::Serving { from } if now.since(from) >= RECOVERED_AFTER) {
+            self.failures = None;
+        }
+        self.phase = phase;
+        self.fault = None;
+        self.open_at = now;
+        self.logged_as_start = None;
+    }
+
+    fn handle_start(&mut self, now: Moment) {
+        if matches!(self.phase, Phase::Standby | Phase::Failed) {
+            return;
+        }
+        self.enter(Phase::Starting { since: self.outage_since().unwrap_or(now) }, now);
+        self.liveness = Liveness::new(&self.app, now);
+    }
+
+    fn handle_exit(&mut self, now: Moment) {
+        if matches!(self.phase, Phase::Standby | Phase::Failed) {
+            return;
+        }
+        self.enter(Phase::Exited { since: self.outage_since().unwrap_or(now) }, now);
+        self.liveness = None;
+    }
+
+    fn handle_serving(&mut self, now: Moment) -> Option<Event> {
+        let (since, is_news) = match self.phase {
+            Phase::Starting { since } => (since, self.app.startup() != Startup::Unobserved),
+            Phase::Reopening { since } => (since, true),
+            Phase::Standby if !self.app.has_command => {
+                self.fault = None;
+                self.failures = None;
+                return None;
+            }
+            // The result is that of a check which began before the phase did.
+            Phase::Standby | Phase::Elected | Phase::Serving { .. } | Phase::Exited { .. } | Phase::Failed => {
+                return None;
+            }
+        };
+        self.enter(Phase::Serving { from: now }, now);
+        if self.app.startup() == Startup::Check {
+            self.liveness.iter_mut().for_each(Liveness::arm);
+        }
+        is_news.then_some(Event::Serving { after: now.since(since) })
+    }
+
+    fn handle_fault(&mut self, cause: Cause, now: Moment) -> Option<Event> {
+        let (Phase::Starting { since } | Phase::Reopening { since }) = self.phase else {
+            if self.phase == Phase::Standby && !self.app.has_command {
+                self.fault = Some(cause);
+            }
+            return None;
+        };
+        if let Cause::Refused(refused) = &cause {
+            // Only CMD may listen on localhost for a while, as it initialises its data.
+            if refused.on_localhost.is_some() && !self.app.has_command {
+                self.phase = Phase::Reopening { since };
+            }
+        } else {
+            self.open_at = now;
+        }
+        self.fault = Some(cause.clone());
+        let is_start = !self.is_refusing(now);
+        if self.logged_as_start.replace(is_start) == Some(is_start) {
+            return None;
+        }
+        Some(if is_start { Event::Starting(cause) } else { Event::NotServing(cause) })
+    }
+
+    /// Returns true if the app's ports are closed, and a slow start does not explain that.
+    fn is_refusing(&self, now: Moment) -> bool {
+        let is_closed = matches!(self.fault, Some(Cause::Refused(_)));
+        is_closed && (matches!(self.phase, Phase::Reopening { .. }) || self.is_overdue(now))
+    }
+
+    const fn outage_since(&self) -> Option<Moment> {
+        match self.phase {
+            Phase::Starting { since } | Phase::Reopening { since } | Phase::Exited { since } => Some(since),
+            Phase::Standby | Phase::Elected | Phase::Serving { .. } | Phase::Failed => None,
+        }
+    }
+
+    /// Returns true if the app has not served for its whole start budget.
+    pub(super) fn is_overdue(&self, now: Moment) -> bool {
+        self.outage_since().is_some_and(|since| now.since(since) >= self.app.start_budget)
+    }
+
+    fn verdict(&self, Situation { now, is_ending, .. }: Situation) -> Option<Verdict> {
+        if matches!(self.phase, Phase::Standby | Phase::Failed) {
+            return None;
+        }
+        // An app that shuts down closes its port first and may still be working, so its replica keeps the lock.
+        if is_ending && !self.app.has_command {
+            return None;
+        }
+        let because = |reason| Some(Verdict { reason, cause: self.fault.clone() });
+        if self.dead_since().is_some_and(|since| now.since(since) >= self.app.dead_after) {
+            return because(StepDown::AppUnhealthy);
+        }
+        if let Some(cause) = self.liveness.as_ref().and_then(Liveness::verdict) {
+            return Some(Verdict { reason: StepDown::AppUnhealthy, cause: Some(cause) });
+        }
+        // The budget ends only with a failed check, because the next one may pass.
+        if self.fault.is_none() || !self.is_overdue(now) {
+            return None;
+        }
+        match self.app.startup() {
+            Startup::Check => because(StepDown::HookFailed),
+            // A step-down kills CMD, so one that needs longer would never start on any replica.
+            Startup::OpenPort => None,
+            Startup::Unobserved => because(StepDown::AppUnhealthy).filter(|_| self.app.steps_down_if_dead),
+        }
+    }
+
+    /// Returns the time since which an app that was running is gone, according to its ports or to app detection.
+    fn dead_since(&self) -> Option<Moment> {
+        let is_closed = matches!((self.phase, &self.fault), (Phase::Reopening { .. }, Some(Cause::Refused(_))));
+        let closed_since = (is_closed && self.app.steps_down_if_dead).then_some(self.open_at);
+        closed_since.into_iter().chain(self.campaign.missing_since()).min()
+    }
+
+    fn step_down(&mut self, Verdict { reason, cause }: Verdict, now: Moment) -> Vec<Action> {
+        self.enter(Phase::Failed, now);
+        self.liveness = None;
+        self.campaign.forget_presence();
+        let mut actions = Vec::new();
+        if let Some(cause) = cause {
+            self.count_failure(cause.clone(), now);
+            self.fault = Some(cause.clone());
+            actions.push(Action::Log(Event::SteppingDown { cause, failures: self.failure_count() }));
+        }
+        // The election has a cooldown of its own for an unhealthy app.
+        let cooldown = if reason == StepDown::HookFailed { COOLDOWN } else { Duration::ZERO };
+        actions.push(Action::Request(Request::Resign { reason, cooldown }));
+        actions
+    }
+
+    fn count_failure(&mut self, last: Cause, at: Moment) {
+        self.failures = Some(Failures { count: self.failure_count().saturating_add(1), last, at });
+    }
+
+    /// Returns the number of the app's consecutive failures.
+    pub(super) fn failure_count(&self) -> u32 {
+        self.failures.as_ref().map_or(0, |failures| failures.count)
+    }
+
+    /// Returns true if a failure of the liveness check does not count yet.
+    pub(super) fn awaits_liveness(&self, now: Moment) -> bool {
+        self.liveness.as_ref().is_some_and(|liveness| !liveness.is_armed(now))
+    }
+
+    /// Returns true if a standby's app has not recovered from the fault that ended its leadership.
+    pub(super) const fn has_fault(&self) -> bool {
+        self.fault.is_some()
+    }
+}

@@ -1,0 +1,122 @@
+//! Translates `--app-ready` and `--app-detect` into the conditions under which this replica campaigns.
+//!
+//! An app may have no port, or open it only while it leads. A closed port therefore never prevents a campaign: it is
+//! reported as [`Readiness`], and the election applies the app grace period (protocol rule 28).
+
+use std::time::Duration;
+
+use super::action::{Action, Event};
+use super::observation::Situation;
+use crate::clock::Moment;
+use crate::program::app_health::cause::Cause;
+use crate::program::app_health::presence::Presence;
+use crate::program::app_health::settings::AppReady;
+use redleader_core::request::{Readiness, Request};
+
+#[derive(Debug)]
+pub(super) struct Campaign {
+    /// The health that the election was last told. Until then, it treats the app as unhealthy.
+    is_healthy: Option<bool>,
+    readiness: Readiness,
+    /// The number of consecutive failures of the health check, and the number that makes the app unhealthy.
+    failures: u32,
+    threshold: u32,
+    /// The failure of the health check, while the app is unhealthy.
+    fault: Option<Cause>,
+    /// The time that a leader waits for an app that has disappeared.
+    dead_after: Duration,
+    presence: Presence,
+    /// The last time that this replica was a standby or its app was present.
+    settled_at: Moment,
+    /// The time of the last detection.
+    detected_at: Moment,
+    /// True if the app was present at `settled_at`, and this replica has not stepped down because of it since.
+    was_present: bool,
+}
+
+impl Campaign {
+    pub(super) fn new(ready: Option<&AppReady>, dead_after: Duration, now: Moment) -> Self {
+        Self {
+            is_healthy: None,
+            readiness: Readiness::Ready,
+            failures: 0,
+            threshold: ready.map_or(1, |ready| ready.failures),
+            fault: None,
+            dead_after,
+            presence: Presence::Unknown,
+            settled_at: now,
+            detected_at: now,
+            was_present: false,
+        }
+    }
+
+    /// Applies a health check. One success makes the app healthy, and `threshold` failures make it unhealthy.
+    pub(super) fn handle_health(&mut self, result: Result<(), String>) -> Vec<Action> {
+        let event = match result {
+            Ok(()) => {
+                self.failures = 0;
+                self.fault = None;
+                Event::Healthy
+            }
+            Err(failure) => {
+                self.failures = self.failures.saturating_add(1);
+                if self.failures < self.threshold {
+                    return Vec::new();
+                }
+                self.fault = Some(Cause::HealthCheck(failure.clone()));
+                Event::NotHealthy { failure, failures: self.failures, is_first_result: self.is_healthy.is_none() }
+            }
+        };
+        let is_healthy = event == Event::Healthy;
+        if self.is_healthy.replace(is_healthy) == Some(is_healthy) {
+            return Vec::new();
+        }
+        vec![Action::Log(event), Action::Request(Request::Health(is_healthy))]
+    }
+
+    pub(super) fn handle_presence(&mut self, presence: Presence, situation: Situation) -> Vec<Action> {
+        let Situation { now, token, is_ending } = situation;
+        let leads = token.is_some();
+        // An app that shuts down closes its port first and may still be working, so its replica keeps the lock.
+        self.presence = if leads && is_ending { Presence::Present } else { presence };
+        self.detected_at = now;
+        if self.presence == Presence::Present || !leads {
+            self.settled_at = now;
+            self.was_present = self.presence == Presence::Present;
+        }
+        let mut actions = Vec::new();
+        let readiness = match self.presence {
+            Presence::Present => Readiness::Ready,
+            Presence::Unknown => Readiness::Unknown,
+            Presence::Absent | Presence::Incomplete | Presence::Closed | Presence::Unready => Readiness::NotReady,
+        };
+        if std::mem::replace(&mut self.readiness, readiness) != readiness {
+            actions.push(Action::Request(Request::Readiness(readiness)));
+        }
+        let is_healthy = self.presence != Presence::Absent;
+        let is_settled = is_healthy || !leads || now.since(self.settled_at) >= self.dead_after;
+        if self.is_healthy.unwrap_or(false) != is_healthy && is_settled {
+            self.is_healthy = Some(is_healthy);
+            actions.push(Action::Request(Request::Health(is_healthy)));
+        }
+        actions
+    }
+
+    /// Returns the time at which an app that has disappeared was last present, if a detection has confirmed that after
+    /// the leader's whole wait.
+    pub(super) fn missing_since(&self) -> Option<Moment> {
+        // A failing probe gets the whole app grace period, because load can make it fail on each replica in turn.
+        let has_crashed = matches!(self.presence, Presence::Incomplete | Presence::Closed | Presence::Unknown);
+        let is_confirmed = self.detected_at.since(self.settled_at) >= self.dead_after;
+        (self.was_present && has_crashed && is_confirmed).then_some(self.settled_at)
+    }
+
+    /// Keeps one disappearance from ending a second leadership.
+    pub(super) const fn forget_presence(&mut self) {
+        self.was_present = false;
+    }
+
+    pub(super) const fn fault(&self) -> Option<&Cause> {
+        self.fault.as_ref()
+    }
+}

@@ -1,0 +1,74 @@
+//! Counts the failures of `--liveness-check` in one run of CMD.
+
+use super::action::Event;
+use crate::clock::Moment;
+use crate::program::app_health::cause::Cause;
+use crate::program::app_health::settings::WatchedApp;
+
+/// The progress of the check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// CMD is starting, so failures count only from the end of its start budget.
+    Starting { until: Moment },
+    /// CMD has passed this check or its startup check.
+    Started,
+}
+
+#[derive(Debug)]
+pub(super) struct Liveness {
+    stage: Stage,
+    /// The end of the probe's initial delay, in which the kubelet would not have noticed a failure.
+    delayed_until: Moment,
+    threshold: u32,
+    /// The number of consecutive failures that count.
+    failures: u32,
+    /// The message of the last check, if it has failed.
+    last_failure: Option<String>,
+}
+
+impl Liveness {
+    /// Returns the state for a CMD that starts now, or `None` if there is no check.
+    pub(super) fn new(app: &WatchedApp, now: Moment) -> Option<Self> {
+        let probe = app.liveness_check.as_ref()?;
+        Some(Self {
+            stage: Stage::Starting { until: now + app.start_budget },
+            delayed_until: now + probe.initial_delay,
+            threshold: probe.failure_threshold,
+            failures: 0,
+            last_failure: None,
+        })
+    }
+
+    pub(super) const fn arm(&mut self) {
+        self.stage = Stage::Started;
+    }
+
+    pub(super) fn is_armed(&self, now: Moment) -> bool {
+        !matches!(self.stage, Stage::Starting { until } if now < until)
+    }
+
+    pub(super) fn handle(&mut self, result: Result<(), String>, now: Moment) -> Option<Event> {
+        self.last_failure = result.err();
+        let Some(failure) = self.last_failure.clone() else {
+            self.arm();
+            self.failures = 0;
+            return None;
+        };
+        if !self.is_armed(now) || now < self.delayed_until {
+            return None;
+        }
+        self.failures = self.failures.saturating_add(1);
+        Some(Event::LivenessFailed { failure, failures: self.failures, threshold: self.threshold })
+    }
+
+    /// Returns the failure of the last check, whether it counts or not.
+    pub(super) fn fault(&self) -> Option<Cause> {
+        let failure = self.last_failure.clone()?;
+        Some(if self.stage == Stage::Started { Cause::LivenessCheck(failure) } else { Cause::NeverLive(failure) })
+    }
+
+    /// Returns the failure that has reached the threshold, if any.
+    pub(super) fn verdict(&self) -> Option<Cause> {
+        self.fault().filter(|_| self.failures >= self.threshold)
+    }
+}

@@ -1,0 +1,39 @@
+//! The input of the state machine.
+
+use crate::clock::Moment;
+use crate::program::app_health::cause::Cause;
+use crate::program::app_health::presence::Presence;
+use redleader_core::reply::Token;
+
+/// The replica's state at the time of an observation.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Situation {
+    pub(crate) now: Moment,
+    /// The token of this replica's leadership, unless that has begun to end.
+    pub(crate) token: Option<Token>,
+    /// True if the replica is draining, or its pod is terminating.
+    pub(crate) is_ending: bool,
+}
+
+/// A fact about the app.
+#[derive(Clone, Debug)]
+pub(crate) enum Observation {
+    /// Only the situation has changed.
+    Nothing,
+    /// The result of `--app-ready`.
+    Health(Result<(), String>),
+    /// The result of `--app-detect`.
+    Presence(Presence),
+    /// CMD has started, or a sidecar's gate has opened.
+    Started,
+    /// The state of the proxied ports and the result of the startup check.
+    Startup(Result<(), Cause>),
+    /// The app has closed its proxied ports, or another process has opened them.
+    PortsClosed,
+    /// The result of `--liveness-check`.
+    Liveness(Result<(), String>),
+    /// CMD has exited, for any reason.
+    Exited,
+    /// CMD's exit was its own. The error is the exit code, if it counts as a failure.
+    Outcome(Result<(), u8>),
+}

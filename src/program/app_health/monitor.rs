@@ -1,0 +1,123 @@
+//! Feeds observations to the state machine, and performs its actions.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::watch;
+use tracing::{info, warn};
+
+use super::machine::{Action, Event, Machine, Observation, Situation};
+use super::settings::{AppReady, CHECK_OF_COMMAND, WatchedApp};
+use crate::clock::{self, millis};
+use crate::driver::requests::Requests;
+use crate::driver::watch::Watch;
+use crate::program::kubernetes::OwnPod;
+use crate::program::proxy::GateSwitch;
+use redleader_core::reply::Token;
+
+/// The app's health on this replica, which the checks and the wrapper share.
+#[derive(Debug)]
+pub struct AppMonitor {
+    machine: Mutex<Machine>,
+    has_command: bool,
+    /// The leadership in which CMD is running.
+    pub(super) command: watch::Sender<Option<Token>>,
+    pub(super) gate: Option<Arc<GateSwitch>>,
+    pub(super) watch: Watch,
+    pub(super) pod: OwnPod,
+    requests: Requests,
+}
+
+impl AppMonitor {
+    /// Creates the monitor. [`super::start`] starts its checks.
+    #[must_use]
+    pub fn new(
+        app: &WatchedApp,
+        ready: Option<&AppReady>,
+        gate: Option<Arc<GateSwitch>>,
+        watch: Watch,
+        requests: Requests,
+        pod: OwnPod,
+    ) -> Self {
+        let machine = Mutex::new(Machine::new(app.clone(), ready, clock::now()));
+        Self { machine, has_command: app.has_command, command: watch::Sender::new(None), gate, watch, pod, requests }
+    }
+
+    /// Starts the checks of a CMD that has just started.
+    pub async fn command_started(&self, token: Token) {
+        self.observe(Observation::Started).await;
+        self.command.send_replace(Some(token));
+    }
+
+    /// Ends the checks of CMD, and closes the gate until the next CMD serves.
+    pub async fn command_exited(&self) {
+        self.command.send_replace(None);
+        self.observe(Observation::Exited).await;
+    }
+
+    /// Records that CMD has exited by itself, with the exit code if that is a failure. Returns the number of the app's
+    /// consecutive failures.
+    pub async fn command_ended(&self, outcome: Result<(), u8>) -> u32 {
+        self.observe(Observation::Outcome(outcome)).await;
+        self.machine().failure_count()
+    }
+
+    /// Returns true if the app has not served for its whole start budget, however often CMD has started in that time.
+    #[must_use]
+    pub fn is_overdue(&self) -> bool {
+        self.machine().is_overdue(clock::now())
+    }
+
+    pub(super) fn machine(&self) -> MutexGuard<'_, Machine> {
+        self.machine.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn situation(&self) -> Situation {
+        Situation {
+            token: self.watch.leading().map(|belief| belief.token),
+            is_ending: self.watch.leadership().draining || self.pod.is_deleted(),
+            now: clock::now(),
+        }
+    }
+
+    pub(super) async fn observe(&self, observation: Observation) {
+        let situation = self.situation();
+        for action in self.apply(observation, situation) {
+            match action {
+                Action::Log(event) => self.log(&event, situation.token),
+                // An error means that the election has ended, which ends the process.
+                Action::Request(request) => drop(self.requests.send(request).await),
+            }
+        }
+    }
+
+    /// Updates the machine, and publishes its state before any other observation can change it.
+    fn apply(&self, observation: Observation, situation: Situation) -> Vec<Action> {
+        let mut machine = self.machine();
+        let actions = machine.handle(observation, situation);
+        self.watch.set_app_fault(machine.explanation().map(|fault| fault.to_string()));
+        if let (Some(gate), Some(token), Some(state)) = (&self.gate, situation.token, machine.app_state(situation.now))
+        {
+            gate.set_app_state(token, state);
+        }
+        actions
+    }
+
+    fn log(&self, event: &Event, token: Option<Token>) {
+        match event {
+            Event::Healthy => info!("app healthy"),
+            Event::NotHealthy { failure, failures, is_first_result } => {
+                let hint = (self.has_command && *is_first_result).then_some(CHECK_OF_COMMAND);
+                warn!(reason = %failure, failures, hint, "app not healthy");
+            }
+            Event::Starting(cause) => info!(token, reason = %cause, "app starting"),
+            Event::NotServing(cause) => warn!(token, reason = %cause, hint = cause.advice(), "app not serving"),
+            Event::Serving { after } => info!(token, elapsed_ms = millis(*after), "app serving"),
+            Event::LivenessFailed { failure, failures, threshold } => {
+                warn!(token, reason = %failure, failures, threshold, "liveness check failed");
+            }
+            Event::SteppingDown { cause, failures } => {
+                warn!(token, reason = %cause, failures, hint = cause.advice(), "app not serving: stepping down");
+            }
+        }
+    }
+}

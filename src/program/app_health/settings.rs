@@ -1,0 +1,62 @@
+//! The settings for health checks and app detection.
+
+use std::time::Duration;
+
+use super::check::Check;
+use super::probe::Probe;
+use crate::program::proxy::{Port, Startup};
+
+/// The explanation for a health check that waits for CMD, while CMD waits for the election.
+pub const CHECK_OF_COMMAND: &str = "CMD runs only on the leader, so a check of CMD delays each election by \
+                                    --app-grace: check its dependencies instead, and use --proxy-startup-check to \
+                                    wait for CMD";
+
+/// The settings from `--app-ready`, `--app-detect` and related flags.
+#[derive(Clone, Debug)]
+pub struct AppReady {
+    /// The health check. If it is set, app detection does not affect the election.
+    pub check: Option<Check>,
+    /// The app's ports, or `None` if detection is off. An empty list means that no ports were specified.
+    pub detect: Option<Vec<u16>>,
+    /// The check interval, which is also the timeout of a check.
+    pub every: Duration,
+    /// The number of consecutive failures after which the app is unhealthy.
+    pub failures: u32,
+    /// The time without a leader after which a replica with an unhealthy app may lead.
+    pub grace: Duration,
+}
+
+/// The settings with which the leader watches its app.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WatchedApp {
+    /// The proxy ports, each with the app's address. Empty without the proxy.
+    pub ports: Vec<Port>,
+    /// The check that has to pass before the app gets requests.
+    pub startup_check: Option<Probe>,
+    /// The check that CMD has to keep passing.
+    pub liveness_check: Option<Probe>,
+    /// True if the app is CMD, which starts after each election.
+    pub has_command: bool,
+    /// False if `--app-detect` was set to `off`.
+    pub steps_down_if_dead: bool,
+    /// The interval of `--app-ready-every`.
+    pub every: Duration,
+    /// The time for which an app that was running may refuse connections.
+    pub dead_after: Duration,
+    /// The time for which requests wait for the app to start.
+    pub grace: Duration,
+    /// The time that the app gets to start, which is at least `grace`.
+    pub start_budget: Duration,
+}
+
+impl WatchedApp {
+    /// Returns the event that shows that the app has started.
+    #[must_use]
+    pub const fn startup(&self) -> Startup {
+        match self.startup_check {
+            Some(_) => Startup::Check,
+            None if self.has_command && !self.ports.is_empty() => Startup::OpenPort,
+            None => Startup::Unobserved,
+        }
+    }
+}

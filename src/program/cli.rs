@@ -1,0 +1,37 @@
+//! The command-line interface. No other module reads the arguments or the environment.
+//!
+//! clap takes every value as raw text, and [`crate::program::config`] parses it. clap would echo a value that it rejects, and
+//! the value may be a URL with a password.
+//!
+//! The doc comments on commands and flags are the `--help` text, from which `UPDATE=1 cargo test --test docs` generates
+//! the flag tables of the manual. A computed default goes at the end of the first paragraph as `(default: …)`.
+
+mod bare_name;
+mod command;
+mod flags;
+mod inject;
+mod environment;
+mod suggestions;
+mod error;
+mod parse;
+mod pod_settings;
+
+pub use self::command::{
+    Cli, Command, CompletionsArgs, DIE_WITH_PARENT, DemoArgs, DieWithParentArgs, DoctorArgs, DrainArgs, FenceArgs,
+    GUARD, GuardArgs, InstallArgs, LabelLeaderArgs, RELEASE_LOCK, ReleaseLockArgs, ReplicasArgs, ResignArgs, RunArgs,
+    StatusArgs, WaitArgs,
+};
+pub use self::environment::Environment;
+pub use self::error::Stop;
+pub use self::flags::{
+    ApiArgs, AppArgs, EndpointArgs, IdentityArgs, KubernetesArgs, LogArgs, OWN_CONTROL_VARIABLE, OutputArgs, PodArgs,
+    PriorityArgs, ProxyArgs, RedisArgs, TargetArgs, TimingArgs, WorkArgs,
+};
+pub use self::inject::InjectArgs;
+#[cfg(redleader_mutants)]
+pub use self::parse::enable_mutant;
+#[cfg(test)]
+pub(crate) use self::parse::parse_from;
+pub use self::parse::{parse, same_command};
+pub use self::pod_settings::{with_variable_names, wrapper_args};
+pub use self::suggestions::unknown_settings;

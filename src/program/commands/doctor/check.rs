@@ -1,0 +1,340 @@
+//! Turns the facts collected from the Redis nodes into findings. This module does no IO.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use crate::backend::redis::error::Failure;
+use crate::backend::redis::node::NodeSettings;
+use crate::backend::redis::node::probe::{Facts, LockFacts, LockState, Profile};
+use crate::backend::redis::node::usage::Usage;
+use crate::backend::redis::script::fingerprint;
+use crate::clock::millis;
+use crate::program::commands::doctor::acl::acl;
+use crate::program::commands::doctor::clock::Clock;
+use crate::program::commands::doctor::examine::ExaminedNode;
+use crate::program::commands::doctor::finding::{Finding, Problem};
+use crate::program::commands::doctor::units::{signed_percent, signed_seconds};
+use crate::program::commands::layout::count;
+use crate::program::commands::observe::{NodeState, Observation};
+use crate::program::config::Target;
+use redleader_core::moment::micros;
+use redleader_core::reply::{Answer, Kind, Verdict, quorum};
+use redleader_core::timing::{Percent, Short, Timing};
+
+/// The clock offset above which there is always a warning, however long the quarantine is.
+const MAX_OFFSET: Duration = Duration::from_millis(500);
+
+/// Checks each node, then all nodes together.
+pub(super) fn check(target: &Target, nodes: &[ExaminedNode]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (node, settings) in nodes.iter().zip(&target.nodes) {
+        let mut check = NodeCheck { node: &node.name, target, settings, findings: Vec::new() };
+        match &node.facts {
+            Err(failure) => check.void(failure.kind, failure.text.clone()),
+            Ok(facts) => check.check_facts(facts, node.may_subscribe),
+        }
+        check.check_usage(&node.usage);
+        if let Some(clock) = &node.clock {
+            check.check_clock(clock);
+        }
+        findings.append(&mut check.findings);
+    }
+    check_same_server(nodes, &mut findings);
+    check_all_nodes(nodes, &mut findings);
+    findings
+}
+
+/// Builds the observation of the lock, discounting nodes with a finding that disqualifies their vote.
+pub(super) fn observe(nodes: &[ExaminedNode], findings: &[Finding]) -> Observation {
+    let void = |node: &ExaminedNode| {
+        let mut here = findings.iter().filter(|finding| finding.nodes.contains(&node.name));
+        here.find_map(|finding| {
+            let is_full = finding.problem == Problem::Memory;
+            if let Problem::Void(kind) = finding.problem { Some(kind) } else { is_full.then_some(Kind::Oom) }
+        })
+    };
+    let state = |node: &ExaminedNode| {
+        let rejection = void(node);
+        let seen = node.facts.as_ref().ok().and_then(|facts| facts.lock.as_ref()).map(|lock| &lock.seen);
+        // A node that rejects writes still counts for the current leader.
+        let answer = match seen.filter(|_| rejection.is_none_or(Kind::refuses_writes)) {
+            Some(seen) => seen.as_ref().map_err(|failure| failure.kind),
+            None => Err(rejection.unwrap_or(Kind::Unknown)),
+        };
+        NodeState { rejection, ..NodeState::new(node.name.clone(), answer) }
+    };
+    Observation::new(nodes.iter().map(state).collect())
+}
+
+/// The checks of one node.
+struct NodeCheck<'a> {
+    node: &'a str,
+    target: &'a Target,
+    settings: &'a NodeSettings,
+    findings: Vec<Finding>,
+}
+
+impl NodeCheck<'_> {
+    fn add(&mut self, problem: Problem, what: impl Into<String>) {
+        self.findings.push(Finding::at(self.node, problem, what));
+    }
+
+    /// Adds a finding that the node cannot vote. Only the first finding of each kind is kept, because it is the most
+    /// precise.
+    fn void(&mut self, kind: Kind, what: impl Into<String>) {
+        if self.found(kind).is_none() {
+            self.add(Problem::Void(kind), what);
+        }
+    }
+
+    fn found(&mut self, kind: Kind) -> Option<&mut Finding> {
+        let is_same_kind = |known: Problem| matches!(known, Problem::Void(known) if known.general() == kind.general());
+        self.findings.iter_mut().find(|finding| is_same_kind(finding.problem))
+    }
+
+    fn check_facts(&mut self, facts: &Facts, may_subscribe: bool) {
+        for fault in &facts.profile.faults {
+            self.failed(fault, facts);
+        }
+        if facts.profile.info().old_version().is_some()
+            && let Some(finding) = self.found(Kind::Unsupported)
+        {
+            "use Redis 5.0 or newer, or Valkey".clone_into(&mut finding.remedy);
+        }
+        let Some(lock) = &facts.lock else { return };
+        // If scripts cannot run at all, a finding already reports that.
+        let has_scripts = facts.profile.has_info_in_scripts.is_some();
+        if !lock.denied.is_empty() {
+            self.permissions(facts, &format!("user {} may not use {}", facts.user, lock.denied.join(", ")));
+        }
+        match &lock.seen {
+            Ok(seen) => self.check_lock(seen, &lock.state.clone().unwrap_or_default(), facts),
+            Err(failure) if failure.kind == Kind::Wrongtype => self.check_type(lock),
+            Err(failure) if has_scripts => self.failed(failure, facts),
+            Err(_) => {}
+        }
+        for rejection in &lock.rejections {
+            if rejection.kind == Kind::Oom {
+                self.add(Problem::Memory, "its memory is full, so it rejects writes");
+            } else {
+                self.failed(rejection, facts);
+            }
+        }
+        self.check_settings(&facts.profile);
+        if has_scripts && !lock.can_use_evalsha {
+            self.add(Problem::Evalsha, "EVALSHA is denied or unknown, so every script is sent whole");
+        }
+        if has_scripts && !(lock.may_publish && may_subscribe) {
+            let channel = self.target.lock.channel();
+            self.add(Problem::Channel, format!("user {} may not use the channel {channel}", facts.user));
+        }
+    }
+
+    fn failed(&mut self, failure: &Failure, facts: &Facts) {
+        if failure.kind == Kind::Noperm {
+            return self.permissions(facts, &format!("user {}: {}", facts.user, failure.text));
+        }
+        self.void(failure.kind, failure.text.clone());
+    }
+
+    fn permissions(&mut self, facts: &Facts, what: &str) {
+        self.void(Kind::Noperm, what);
+        let acl = acl(&self.target.lock, self.settings, facts);
+        if let Some(finding) = self.found(Kind::Noperm) {
+            finding.acl = Some(acl);
+        }
+    }
+
+    /// Checks settings that do not prevent a vote.
+    fn check_settings(&mut self, profile: &Profile) {
+        let info = profile.info();
+        if info.evicts() {
+            let policy = info.text("maxmemory_policy");
+            self.add(Problem::Eviction, format!("maxmemory-policy is {policy}, and maxmemory is set"));
+        }
+        // Only a primary's Redis replicas can be promoted. INFO has `min_slaves_good_slaves` only if
+        // min-replicas-to-write is set.
+        let replicas = info.number("connected_slaves");
+        if replicas > 0 && info.text("role") == "master" && info.text("min_slaves_good_slaves").is_empty() {
+            let replicas = if replicas == 1 { "a replica".to_owned() } else { format!("{replicas} replicas") };
+            self.add(Problem::Replicas, format!("it has {replicas}, but min-replicas-to-write is not set"));
+        }
+        if profile.has_info_in_scripts == Some(false) && !info.text("run_id").is_empty() {
+            self.add(Problem::ScriptInfo, "INFO is denied in scripts, but allowed outside of them");
+        }
+    }
+
+    fn check_usage(&mut self, usage: &Usage) {
+        if usage.has_swapped {
+            self.add(Problem::Swapdb, "SWAPDB has been used on it");
+        }
+        if let Some(database) = usage.other_database {
+            self.add(Problem::OtherDatabase, format!("a replica holds {} in database {database}", self.target.lock));
+        }
+        let quarantine = self.target.timing.quarantine();
+        if let Some(ttl) = usage.backlog_ttl.filter(|ttl| *ttl < quarantine) {
+            let (ttl, quarantine) = (Short(ttl), Short(quarantine));
+            self.add(
+                Problem::BacklogTtl,
+                format!("repl-backlog-ttl is {ttl}, less than the quarantine of {quarantine}"),
+            );
+        }
+    }
+
+    fn check_type(&mut self, facts: &LockFacts) {
+        let [lock, state] = &facts.types;
+        let is_state = facts.state.as_ref().is_err_and(|failure| failure.kind == Kind::Wrongtype);
+        let (key, found) = match is_state {
+            true => (self.target.lock.state_key(), state),
+            false => (self.target.lock.as_str().to_owned(), lock),
+        };
+        let found = found.as_ref().map_or_else(|| "another type".to_owned(), |found| format!("type {found}"));
+        self.void(Kind::Wrongtype, format!("the key {key} already exists, with {found}"));
+    }
+
+    /// Checks the lock's keys.
+    fn check_lock(&mut self, seen: &Answer, state: &LockState, facts: &Facts) {
+        if seen.verdict == Verdict::Newer {
+            let (key, v) = (self.target.lock.state_key(), &state.version);
+            return self
+                .void(Kind::NewerState, format!("{key} has version {v}, but this redleader supports only version 1"));
+        }
+        let is_held = seen.verdict == Verdict::Seen;
+        if is_held && seen.left.is_none() {
+            self.add(Problem::NoExpiry, format!("the lock key {} has no expiry", self.target.lock));
+        }
+        let holder = seen.owner.as_ref().filter(|_| is_held);
+        let identity = holder.and_then(|holder| holder.identity());
+        if holder.is_some() && identity.is_none() {
+            self.add(
+                Problem::Foreign,
+                format!("the lock key {} is held by a client that is not redleader", self.target.lock),
+            );
+        }
+        self.check_holder(seen.ttl, identity, state);
+        if seen.quarantined {
+            let whole = Short(self.target.timing.quarantine());
+            let what = match quarantine_left(&self.target.timing, seen, state, facts) {
+                Some(left) => format!("in quarantine for {} more", Short(left)),
+                None => format!("new to this lock, so in quarantine for {whole} after the first contact by a replica"),
+            };
+            self.add(Problem::Quarantined, what);
+        }
+    }
+
+    /// Compares the last holder's settings with those given to `doctor`.
+    fn check_holder(&mut self, ttl: Duration, identity: Option<&str>, state: &LockState) {
+        let timing = &self.target.timing;
+        let who = identity.unwrap_or("the last holder");
+        let minimum = ttl * (1000 + timing.margin_permille()) / 1000;
+        if timing.quarantine() < minimum {
+            self.add(
+                Problem::Quarantine,
+                format!(
+                    "--quarantine {} must be at least {} = (1 + {}) x the TTL {} of {who}",
+                    Short(timing.quarantine()),
+                    Short(minimum),
+                    Percent(timing.margin_permille()),
+                    Short(ttl)
+                ),
+            );
+        } else if identity.is_some() && !ttl.is_zero() && ttl != timing.ttl() {
+            self.add(Problem::Ttl, format!("{who} uses a TTL of {}, but --ttl is {}", Short(ttl), Short(timing.ttl())));
+        }
+        let theirs = state.list.as_str();
+        let ours = fingerprint(self.target.nodes.iter().map(|node| &node.url));
+        if identity.is_some() && !theirs.is_empty() && theirs != ours {
+            let set = |list: &str| list.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
+            let (theirs, ours) = (set(theirs), set(&ours));
+            let (more, less) = (theirs.difference(&ours).count(), ours.difference(&theirs).count());
+            let verdict = if more + less <= 1 { "normal in a rolling update" } else { "not safe" };
+            self.add(
+                Problem::List,
+                format!("{who} uses another list, with {more} more and {less} fewer than --redis: {verdict}"),
+            );
+        }
+    }
+
+    fn check_clock(&mut self, clock: &Clock) {
+        let quarantine = self.target.timing.quarantine();
+        let (off, error) = (clock.offset_from_others, clock.offset_error());
+        let is_beyond = |limit: Duration| off.unsigned_abs() > micros(limit) + error.unsigned_abs();
+        let max = MAX_OFFSET.min(quarantine / 8);
+        let what = |limit: Duration| {
+            format!("its clock is {} off the median of all nodes, more than {}", signed_seconds(off), Short(limit))
+        };
+        if is_beyond(quarantine / 2) {
+            self.add(Problem::Void(Kind::Clock), what(quarantine / 2));
+        } else if is_beyond(max) {
+            self.add(Problem::ClockOffset, what(max));
+        }
+        if clock.stepped != 0 {
+            self.add(Problem::ClockStep, format!("its clock stepped by {} just now", signed_seconds(clock.stepped)));
+        }
+        // A quarter of the clock margin, in parts per million.
+        let limit = i64::from(self.target.timing.margin_permille()) * 1000 / 4;
+        if let Some((rate, error)) = clock.rate
+            && rate.abs() > limit + error
+        {
+            let (rate, limit) = (signed_percent(rate), signed_percent(limit));
+            let limit = limit.trim_start_matches('+');
+            self.add(Problem::ClockRate, format!("its clock rate is off by {rate}, more than {limit} (margin/4)"));
+        }
+    }
+}
+
+/// Returns the remaining quarantine, or `None` if it has not started because no replica has contacted the node yet.
+fn quarantine_left(timing: &Timing, seen: &Answer, state: &LockState, facts: &Facts) -> Option<Duration> {
+    let run = facts.profile.info().text("run_id");
+    let (born, now) = (state.born, seen.time_us / 1000);
+    let over = born.saturating_add(millis(timing.quarantine()));
+    // A marker whose quarantine has already elapsed predates a promotion.
+    if state.run != run || !(born..over).contains(&now) {
+        return None;
+    }
+    // Round up to tenths of a second, so that nodes whose quarantines end together share a finding.
+    Some(Duration::from_millis(over.saturating_sub(now).div_ceil(100) * 100))
+}
+
+/// Detects two addresses of the same server, or of a primary and its Redis replica.
+fn check_same_server(nodes: &[ExaminedNode], findings: &mut Vec<Finding>) {
+    for (index, node) in nodes.iter().enumerate() {
+        for earlier in &nodes[..index] {
+            let Some((ours, theirs)) = node.info().zip(earlier.info()) else { continue };
+            let is_same = |name| !ours.text(name).is_empty() && ours.text(name) == theirs.text(name);
+            let what = if is_same("run_id") {
+                format!("it is the same server as {} (same run_id)", earlier.name)
+            } else if is_same("master_replid") {
+                format!("it shares its data with {} (same master_replid)", earlier.name)
+            } else {
+                continue;
+            };
+            findings.push(Finding::at(&node.name, Problem::Void(Kind::SameNode), what));
+            break;
+        }
+    }
+}
+
+/// Checks the number of nodes, and that they are not all on one host.
+fn check_all_nodes(nodes: &[ExaminedNode], findings: &mut Vec<Finding>) {
+    let number = nodes.len();
+    if number < 3 {
+        findings.push(Finding::of_all(
+            Problem::FewNodes,
+            format!("{}: no failure is tolerated", count(number, "Redis node")),
+        ));
+    } else if number.is_multiple_of(2) {
+        let tolerated = count(number - quorum(number), "failure");
+        let what = format!("{number} Redis nodes tolerate {tolerated}, the same as {}", number - 1);
+        findings.push(Finding::of_all(Problem::EvenNodes, what));
+    }
+    let addresses: Option<Vec<Option<IpAddr>>> =
+        nodes.iter().map(|node| node.facts.as_ref().ok().map(|facts| facts.address)).collect();
+    if let Some(addresses) = addresses.filter(|addresses| addresses.len() > 1)
+        && addresses.iter().all(|address| *address == addresses[0])
+    {
+        let host = addresses[0].map_or_else(|| "this host".to_owned(), |address| format!("one host, {address}"));
+        findings.push(Finding::of_all(Problem::OneHost, format!("all Redis nodes are on {host}")));
+    }
+}

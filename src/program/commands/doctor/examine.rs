@@ -1,0 +1,70 @@
+//! Connects to a Redis node, collects facts about it, and measures its clock.
+
+use std::time::Duration;
+
+use crate::backend::redis::error::Failure;
+use crate::backend::redis::node::NodeSettings;
+use crate::backend::redis::node::probe::{Facts, Info, Probe, Reading, subscribers, usage};
+use crate::backend::redis::node::usage::Usage;
+use crate::backend::redis::script::Scripts;
+use crate::backoff::sleep;
+use crate::clock::now;
+use crate::program::commands::doctor::clock::Clock;
+use crate::program::config::Target;
+
+/// The data collected from one Redis node.
+pub(super) struct ExaminedNode {
+    pub(super) name: String,
+    pub(super) facts: Result<Facts, Failure>,
+    /// `None` if the clock was not measured or the node did not respond.
+    pub(super) clock: Option<Clock>,
+    /// True if a replica may subscribe to lock releases on this node.
+    pub(super) may_subscribe: bool,
+    pub(super) usage: Usage,
+    /// False if the node does not answer, or says that no process subscribes to the lock's channel.
+    pub(super) may_have_replicas: bool,
+}
+
+impl ExaminedNode {
+    /// Examines one node. A connection that breaks partway through counts as a failed connection.
+    pub(super) async fn examine(settings: &NodeSettings, target: &Target, measure: Duration) -> Self {
+        let scripts = Scripts::new(&target.lock, target.nodes.iter().map(|node| &node.url));
+        let step = target.timing.ttl() * target.timing.margin_permille() / 1000;
+        let (mut clock, mut may_subscribe) = (None, true);
+        let asked = async {
+            let (mut probe, facts) = Probe::open(settings, &scripts, target.timing.quarantine()).await?;
+            clock = Clock::measure(&read_clock(&mut probe, measure).await?, step);
+            may_subscribe = probe.may_subscribe(&target.lock.channel()).await?;
+            Ok(facts)
+        };
+        let facts = asked.await;
+        let usage = if facts.is_ok() { usage(settings, &scripts).await } else { Usage::default() };
+        // A replica needs no permission for PUBSUB, so an error is common, and proves nothing.
+        let may_have_replicas = facts.is_ok() && !matches!(subscribers(settings, &target.lock.channel()).await, Ok(0));
+        Self { name: settings.url.name(), facts, clock, may_subscribe, usage, may_have_replicas }
+    }
+
+    pub(super) fn info(&self) -> Option<Info<'_>> {
+        Some(self.facts.as_ref().ok()?.profile.info())
+    }
+}
+
+/// The number of clock readings per node, enough to detect a step and to discard slow replies.
+const READINGS: u32 = 60;
+/// The minimum interval between readings. More frequent readings would only measure their own load.
+const MIN_PERIOD: Duration = Duration::from_millis(20);
+
+async fn read_clock(probe: &mut Probe, measure: Duration) -> Result<Vec<Reading>, Failure> {
+    let (mut next, end) = (now(), now() + measure);
+    let mut readings = Vec::new();
+    // There is no reading if the ACL denies TIME, which is a separate finding.
+    while let Some(reading) = probe.read_clock().await? {
+        readings.push(reading);
+        next = next + (measure / READINGS).max(MIN_PERIOD);
+        if next > end {
+            break;
+        }
+        sleep(next.since(now())).await;
+    }
+    Ok(readings)
+}

@@ -1,0 +1,149 @@
+//! A read-only client that queries all nodes about a lock without taking part in the election.
+
+use std::io;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::timeout;
+
+use crate::backend::lock_client::{Inbox, LockClient};
+use crate::backend::redis::node::probe;
+use crate::backend::redis::script::Scripts;
+use crate::backoff::sleep;
+use crate::clock::{self, Moment};
+use crate::program::commands::observe::{NodeState, Observation};
+use crate::program::config::Target;
+use redleader_core::reply::{Input, Kind, NodeEvent, NodeIndex, NodeRequest, Op, Operation, Outcome, Reply};
+
+/// The minimum interval between checks of whether the nodes would reject a new leader.
+const REJECTIONS_EVERY: Duration = Duration::from_secs(5);
+
+/// A client that keeps its connections to all nodes open for repeated observations.
+pub struct LockReader {
+    client: LockClient,
+    inbox: Inbox,
+    target: Target,
+    round: u64,
+    nodes: Vec<Node>,
+    /// The time and the per-node results of the last check for rejections.
+    rejections: Option<(Moment, Vec<Option<Kind>>)>,
+}
+
+/// The client's state for one node.
+#[derive(Clone, Default)]
+struct Node {
+    /// True once the first connection attempt has finished. No request is sent earlier, because connecting would use up
+    /// its node timeout.
+    is_dialled: bool,
+    /// The last reply.
+    reply: Option<Reply>,
+    /// True if `reply` belongs to the current round.
+    is_settled: bool,
+}
+
+impl LockReader {
+    /// Starts connecting to all nodes. Must be called inside a tokio runtime.
+    ///
+    /// # Errors
+    /// Fails if the process is out of file descriptors, or if the backend is a Lease and the process is not in a pod.
+    pub fn start(target: Target) -> io::Result<Self> {
+        let (client, inbox) = match &target.lease {
+            Some(lease) => LockClient::on_cas_backend(lease.connect(&target.timing)?, target.timing.round_timeout())?,
+            None => LockClient::start(target.nodes.clone(), &target.lock, false)?,
+        };
+        let nodes = vec![Node { is_dialled: target.lease.is_some(), ..Node::default() }; target.names().len()];
+        Ok(Self { client, inbox, round: 0, nodes, target, rejections: None })
+    }
+
+    /// Queries all nodes, and waits for the slowest one, but not beyond `limit`.
+    pub async fn observe(&mut self, limit: Option<Moment>) -> Observation {
+        self.round += 1;
+        for node in 0..self.nodes.len() {
+            self.nodes[node].is_settled = false;
+            if self.nodes[node].is_dialled {
+                self.ask(node);
+            }
+        }
+        let deadline = self.deadline(limit);
+        while !self.nodes.iter().all(|node| node.is_settled) && self.receive(deadline).await {}
+        let replies: Vec<Option<Reply>> = self.nodes.iter().map(|node| node.reply.clone()).collect();
+        let nodes = self.target.names().into_iter().zip(&replies);
+        let nodes = nodes.map(|(name, reply)| NodeState::of_reply(name, reply.as_ref())).collect();
+        let mut seen = Observation::new(nodes).with_clocks(&replies, self.target.timing.quarantine());
+        if self.target.lease.is_some() && seen.nodes[0].error.is_some() {
+            seen.nodes[0].detail = self.inbox.last_error.borrow().as_ref().map(|failure| failure.text.clone());
+        }
+        if seen.is_open() {
+            // An observation only reads, so check separately whether a node would reject a new leader's writes.
+            for (node, rejection) in seen.nodes.iter_mut().zip(self.rejections(self.deadline(limit)).await) {
+                node.rejection = node.rejection.or(rejection).filter(|_| node.error.is_none());
+            }
+        }
+        seen
+    }
+
+    /// Waits until `moment`, and handles input from the nodes in the meantime.
+    pub async fn pause(&mut self, moment: Moment) {
+        while self.receive(moment).await {}
+    }
+
+    /// Returns a deadline that allows for connecting and one request, or `limit` if that is earlier.
+    fn deadline(&self, limit: Option<Moment>) -> Moment {
+        let deadline = clock::now() + self.target.timing.connect_timeout() + self.target.timing.round_timeout();
+        limit.map_or(deadline, |limit| limit.min(deadline))
+    }
+
+    /// Returns the error with which each node would reject a new leader, cached for [`REJECTIONS_EVERY`].
+    async fn rejections(&mut self, deadline: Moment) -> Vec<Option<Kind>> {
+        let now = clock::now();
+        if let Some((_, rejections)) = self.rejections.as_ref().filter(|(at, _)| now.since(*at) < REJECTIONS_EVERY) {
+            return rejections.clone();
+        }
+        let scripts = Scripts::new(&self.target.lock, self.target.nodes.iter().map(|node| &node.url));
+        let asked = self.target.nodes.iter().map(|node| timeout(deadline.since(now), probe::rejection(node, &scripts)));
+        let rejections: Vec<_> = join_all(asked).await.into_iter().map(Result::unwrap_or_default).collect();
+        self.rejections = Some((now, rejections.clone()));
+        rejections
+    }
+
+    /// Handles the next input from the nodes. Returns false if none arrives before the deadline.
+    async fn receive(&mut self, deadline: Moment) -> bool {
+        tokio::select! {
+            biased;
+            Some(input) = self.inbox.inputs.recv() => self.handle_input(input),
+            () = sleep(deadline.since(clock::now())) => return false,
+        }
+        true
+    }
+
+    fn handle_input(&mut self, input: Input) {
+        match input {
+            Input::Reply(reply) if reply.round == self.round => self.settle(reply),
+            Input::Node(NodeEvent::Up { node, .. }) if !self.nodes[node].is_dialled => {
+                self.nodes[node].is_dialled = true;
+                self.ask(node);
+            }
+            Input::Node(NodeEvent::Down { node, kind }) if !self.nodes[node].is_dialled => {
+                self.settle(self.failed(node, kind))
+            }
+            Input::Reply(_) | Input::Node(_) => {}
+        }
+    }
+
+    fn settle(&mut self, reply: Reply) {
+        let node = reply.node;
+        self.nodes[node] = Node { is_dialled: true, reply: Some(reply), is_settled: true };
+    }
+
+    fn ask(&self, node: NodeIndex) {
+        let what = Operation::Observe { quarantine: self.target.timing.quarantine() };
+        self.client.ask(node, NodeRequest { attempt: 0, round: self.round, what });
+    }
+
+    /// Converts a failed connection attempt to a reply.
+    fn failed(&self, node: NodeIndex, kind: Kind) -> Reply {
+        let now = clock::now();
+        let outcome = Outcome::Failed(kind);
+        Reply { attempt: 0, round: self.round, node, op: Op::Connect, sent: now, received: now, outcome }
+    }
+}

@@ -1,0 +1,217 @@
+//! `run`: starts all components of a replica, runs them, and shuts them down in order.
+//!
+//! There are two threads, each with its own tokio runtime: one for the election and its backend, and one for HTTP,
+//! signals and the wrapper. A metrics scrape therefore cannot delay an extend, and `/livez` can detect a hung election.
+//! The proxy, if any, has a thread of its own.
+//!
+//! The process shuts down when the election, the wrapper or an HTTP server ends.
+
+mod error;
+mod listeners;
+mod proxy;
+mod recovery;
+mod reporting;
+mod shutdown;
+mod work;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::Signal;
+use tokio::runtime::Runtime;
+use tracing::{error, info, warn};
+
+pub use self::error::RunError;
+use self::listeners::Listeners;
+use self::recovery::enable_lock_recovery;
+use self::reporting::Reporting;
+use self::shutdown::{Components, supervise};
+use crate::api_server::LeaseLock;
+use crate::driver::launch::{Election, ElectionConfig};
+use crate::metrics::Metrics;
+use crate::program::app_health::{self, AppMonitor};
+use crate::program::commands::connect;
+use crate::program::config::{Config, ShutdownTimes};
+use crate::program::http::{self, Endpoints, Reporter};
+use crate::program::kubernetes::{Publishing, Settings};
+use crate::program::proxy::Proxy;
+use crate::program::supervisor::{
+    Inherited, Programs, StopSignals, Suspension, end_on_panic, is_job, kill_group_at_once, unblock_signals,
+};
+use crate::random;
+use redleader_core::kind::Kind;
+use redleader_core::name::Replica;
+use redleader_core::timing::Short;
+
+/// Runs a replica until a signal stops it, or until its work has ended and is not restarted. Returns the exit code.
+///
+/// # Errors
+/// Fails if CMD or a hook cannot be run, an address cannot be bound, no quorum can ever vote with this configuration,
+/// or a component fails.
+pub fn run(config: Config) -> Result<u8, RunError> {
+    let inherited = prepare_process()?;
+    // Resolve the commands before the first campaign: a replica that cannot run them must never become the leader.
+    let programs = Programs::find(&config.work)?;
+    log_config_warnings(&config);
+    let listeners = bind_listeners(&config)?;
+
+    let replica = Replica { lock: config.target.lock.clone(), identity: config.identity.clone() };
+    let shutdown = ShutdownTimes::new(&config, programs.is_any());
+    let (election, mut endpoints) = create_election(&config, &replica, &programs, shutdown.step_down)?;
+    let _instance_lock = enable_lock_recovery(&election, &config, &replica, &programs, &listeners);
+
+    let proxy = proxy::start(&config, &replica, &mut endpoints, &shutdown, programs.is_any())?;
+
+    let runtime = create_runtime()?;
+    let runtime_context = runtime.enter();
+    let publishing = start_publishing(&config, &replica, &mut endpoints)?;
+    // Handle signals before the election starts: an immediate exit could leave a key on the nodes.
+    let signals = StopSignals::listen(&inherited, config.work.stop_signal, proxy.is_some())
+        .map_err(|err| RunError::System("signals", err))?;
+    log_started(&config, shutdown.stops_within);
+    let plan = shutdown.stop_plan.map(|stop_plan| work::plan(programs, &config, stop_plan, &listeners, inherited));
+    let health = watch_app(&config, &endpoints, proxy.as_ref(), publishing.as_ref());
+    let (work, state) = work::wrapper(plan, &endpoints, proxy.as_ref(), health)?;
+    handle_ctrl_z(&config, &inherited, &endpoints, shutdown.stops_within)?;
+    let reporting = Reporting::start(publishing, &config, &endpoints);
+    drop(runtime_context);
+
+    election.start(None);
+    let app_ports = config.app_ready.as_ref().and_then(|ready| ready.detect.clone()).unwrap_or_default();
+    let components = Components { work, proxy, app_ports, state, reporting, listeners, endpoints };
+    let result = runtime.block_on(supervise(components, signals, shutdown.timeout));
+
+    // Even after a failure, the child must not outlive this process.
+    kill_group_at_once();
+    // Do not wait for a thread that may hang in a DNS lookup.
+    runtime.shutdown_background();
+    result
+}
+
+/// Unblocks signals and installs the panic hook. Returns the process state from before these changes.
+fn prepare_process() -> Result<Inherited, RunError> {
+    let inherited = Inherited::read();
+    unblock_signals().map_err(|err| RunError::System("signals", err))?;
+    end_on_panic(kill_group_at_once);
+    Ok(inherited)
+}
+
+fn log_config_warnings(config: &Config) {
+    for warning in &config.warnings {
+        warn!(lock = %config.target.lock, reason = %warning, "configuration");
+    }
+}
+
+/// Raises the open file limit for HTTP clients, and binds the sockets.
+fn bind_listeners(config: &Config) -> Result<Listeners, RunError> {
+    let for_proxy = config.proxy.as_ref().map_or(0, |proxy| 2 * proxy.max_connections as u64);
+    if let Err(err) = http::raise_open_files(http::WANTED_FILES + for_proxy) {
+        warn!(reason = %err, "cannot raise the limit of open files: fewer HTTP clients are served at a time");
+    }
+    Ok(Listeners::bind(config)?)
+}
+
+/// Creates the election without starting it, and the handles through which HTTP and the other components access it.
+fn create_election(
+    config: &Config,
+    replica: &Replica,
+    programs: &Programs,
+    step_down: Duration,
+) -> Result<(Election, Endpoints), RunError> {
+    let Config { target, app_ready, rank, .. } = config;
+    let metrics = Metrics::new(replica, &target.names())?;
+    metrics.set_rank(*rank);
+    metrics.set_node_timeout(target.timing.node_timeout());
+    let rules = ElectionConfig {
+        timing: target.timing.with_stop_timeout(step_down),
+        guarded: programs.is_any() || config.proxy.is_some(),
+        app_grace: app_ready.as_ref().map(|ready| ready.grace),
+        rank: *rank,
+        seed: random::number().map_err(|err| RunError::System("the election", err))?,
+        explain: Kind::advice,
+    };
+    let (mut election, watch, requests) =
+        connect::new(target, replica.clone(), rules, Arc::new(metrics.clone())).map_err(RunError::Nodes)?;
+    election.set_zone(config.zone.as_deref());
+    if let Some(proxy) = &config.proxy {
+        election.advertise(proxy.peer_address);
+    }
+    let reporter = Reporter::new(replica.clone()).with_child(!config.promises_validity());
+    let endpoints = Endpoints {
+        watch,
+        metrics,
+        reporter,
+        ttl: target.timing.ttl(),
+        requests,
+        routing: None,
+        routing_delay: config.routing_delay,
+        proxy: None,
+    };
+    Ok((election, endpoints))
+}
+
+/// Creates the runtime of the main thread.
+fn create_runtime() -> Result<Runtime, RunError> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(|err| RunError::System("the endpoints", err))
+}
+
+/// Starts publishing leadership to Kubernetes, if that is configured, and shares its routing state with `endpoints`.
+fn start_publishing(
+    config: &Config,
+    replica: &Replica,
+    endpoints: &mut Endpoints,
+) -> Result<Option<Publishing>, RunError> {
+    let Some(settings) = &config.kubernetes else { return Ok(None) };
+    let Endpoints { ttl, watch, metrics, proxy, .. } = &*endpoints;
+    let publishing = Publishing::start(settings, replica, *ttl, watch.clone(), metrics, proxy.is_some())?;
+    endpoints.routing = publishing.routing();
+    Ok(Some(publishing))
+}
+
+/// Starts the checks of the app. Must be called inside a tokio runtime.
+fn watch_app(
+    config: &Config,
+    endpoints: &Endpoints,
+    proxy: Option<&Proxy>,
+    publishing: Option<&Publishing>,
+) -> Arc<AppMonitor> {
+    let app = &config.watched_app;
+    let ready = config.app_ready.as_ref();
+    let pod = publishing.map(Publishing::own_pod).unwrap_or_default();
+    let Endpoints { watch, requests, .. } = endpoints;
+    let monitor = Arc::new(AppMonitor::new(app, ready, proxy.map(Proxy::gate), watch.clone(), requests.clone(), pod));
+    app_health::start(&monitor, app, ready);
+    monitor
+}
+
+fn log_started(config: &Config, stops_within: Duration) {
+    let (lock, identity, nodes) = (&config.target.lock, &config.identity, config.target.names().join(","));
+    info!(%lock, %identity, %nodes, stops_within = %Short(stops_within), "started");
+    let of_lease = config.target.lease.as_ref().map(LeaseLock::origin);
+    // The clients exist by now, so the settings have been loaded.
+    if let Some(Ok(origin)) = of_lease.or_else(|| config.kubernetes.as_ref().map(Settings::origin)) {
+        origin.log();
+    }
+}
+
+/// Makes Ctrl-Z hand over leadership within `limit`, if this process has a terminal and does not ignore SIGTSTP.
+fn handle_ctrl_z(
+    config: &Config,
+    inherited: &Inherited,
+    endpoints: &Endpoints,
+    limit: Duration,
+) -> Result<(), RunError> {
+    if !is_job() || inherited.ignores(Signal::TSTP.as_raw()) {
+        return Ok(());
+    }
+    let suspension = Suspension::listen(endpoints.watch.clone(), endpoints.requests.clone())
+        .map_err(|err| RunError::System("Ctrl-Z", err))?;
+    let release = config.target.timing.node_timeout() * 2;
+    tokio::spawn(async move {
+        if let Err(err) = suspension.run(release, limit).await {
+            error!(reason = %err, "cannot suspend: Ctrl-Z is ignored from here on");
+        }
+    });
+    Ok(())
+}

@@ -1,0 +1,211 @@
+//! `wait`: waits for a leader or for a quorum of nodes. It is intended for init containers, hooks and scripts.
+
+use std::io;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use crate::api_server::{Api, ConnectError};
+use crate::clock::{self, Moment};
+use crate::program::commands::observe::Observation;
+use crate::program::commands::query::LockReader;
+use crate::program::commands::{CommandOutput, rbac};
+use crate::program::config::{Output, WaitConfig, WaitFor};
+use crate::program::http::report::{HolderKind, Quorum, describe};
+use crate::program::kubernetes::Workload;
+use crate::program::output::exit::ExitCode;
+use crate::program::output::lines::Lines;
+use crate::program::output::log;
+use redleader_core::leadership::NoLeader;
+use redleader_core::name::Owner;
+
+/// The maximum polling interval, short enough for interactive use with negligible load on the nodes.
+const MAX_PERIOD: Duration = Duration::from_millis(500);
+
+/// Waits for the condition, and prints the reason for waiting to stderr whenever it changes.
+pub async fn wait(config: WaitConfig) -> CommandOutput {
+    let pods = match config.workload.clone().map(|workload| Pods::connect(workload, &config)).transpose() {
+        Ok(pods) => pods,
+        Err(error) => return CommandOutput::error(ExitCode::Refused, format!("--workload: {error}")),
+    };
+    if let Some(pods) = &pods
+        && let Some(missing) = rbac::still_missing(async || pods.workload.missing_permissions(&pods.api).await).await
+    {
+        return CommandOutput::error(ExitCode::Refused, missing);
+    }
+    match wait_until(config, pods).await {
+        Ok(output) => output,
+        Err(error) => CommandOutput::without_nodes(&error),
+    }
+}
+
+/// The workload that the leader must belong to.
+struct Pods {
+    api: Api,
+    workload: Workload,
+    /// A holder from outside the workload, and the time at which its lock expires unless it extends.
+    outside_holder: Option<(Owner, Moment)>,
+}
+
+impl Pods {
+    fn connect(workload: Workload, config: &WaitConfig) -> Result<Self, ConnectError> {
+        Ok(Self { api: Api::connect(&config.cluster)?, workload, outside_holder: None })
+    }
+
+    /// Returns the reason why the holder, if any, is not the awaited leader. `asked` is the time at which the nodes
+    /// were queried.
+    async fn missing(&mut self, nodes: &Observation, queried_at: Moment) -> Option<String> {
+        let holder = nodes.holder()?;
+        let Some(identity) = holder.owner.identity() else { return Some(format!("{} has the lock", holder.name())) };
+        let obstacle = match self.workload.missing(&self.api, identity).await {
+            Ok(obstacle) => obstacle?,
+            Err(err) => return Some(err.to_string()),
+        };
+        if !obstacle.is_elsewhere {
+            return Some(obstacle.reason);
+        }
+        // The key of a deleted pod is indistinguishable from that of a leader elsewhere, except that it expires.
+        self.outside_holder.take_if(|(owner, _)| *owner != holder.owner);
+        let (_, until) = self.outside_holder.get_or_insert((holder.owner, clock::now() + holder.left + MAX_PERIOD));
+        (queried_at < *until)
+            .then(|| format!("{}: it counts as a leader elsewhere if it extends the lock", obstacle.reason))
+    }
+}
+
+/// The result of one poll.
+struct PollResult {
+    nodes: Observation,
+    /// The reason why the holder is not the awaited leader.
+    missing: Option<String>,
+}
+
+impl PollResult {
+    async fn poll(reader: &mut LockReader, pods: Option<&mut Pods>, limit: Option<Moment>) -> Self {
+        let queried_at = clock::now();
+        let nodes = reader.observe(limit).await;
+        let missing = match pods {
+            Some(pods) => pods.missing(&nodes, queried_at).await,
+            None => None,
+        };
+        Self { nodes, missing }
+    }
+
+    fn without_countdowns(&self) -> Self {
+        Self { nodes: self.nodes.without_countdowns(), missing: self.missing.clone() }
+    }
+}
+
+async fn wait_until(config: WaitConfig, mut pods: Option<Pods>) -> io::Result<CommandOutput> {
+    let WaitConfig { target, what, timeout, output, .. } = config;
+    let period = if pods.is_some() { MAX_PERIOD } else { target.timing.extend_every().min(MAX_PERIOD) };
+    let lock = target.lock.clone();
+    let deadline = clock::now() + timeout;
+    let mut reader = LockReader::start(target)?;
+    // The timeout does not apply to the first poll, so that even the shortest timeout gets a real result.
+    let mut seen = PollResult::poll(&mut reader, pods.as_mut(), None).await;
+    let mut reported = None;
+    while !is_met(what, &seen) && clock::now() < deadline {
+        let cause = Reason::new(what, &seen.without_countdowns());
+        if reported.as_ref() != Some(&cause) {
+            log::print(format_args!("waiting for a {}: {}", condition_name(what), Reason::new(what, &seen)));
+            reported = Some(cause);
+        }
+        reader.pause((clock::now() + period).min(deadline)).await;
+        if clock::now() < deadline {
+            seen = PollResult::poll(&mut reader, pods.as_mut(), Some(deadline)).await;
+        }
+    }
+    let text = match output {
+        Output::Text => text(what, timeout, &seen).into(),
+        Output::Json => json(lock.as_str(), what, &seen),
+    };
+    let code = if is_met(what, &seen) { ExitCode::Success } else { ExitCode::Degraded };
+    Ok(CommandOutput::result(code, text))
+}
+
+fn is_met(what: WaitFor, seen: &PollResult) -> bool {
+    match what {
+        WaitFor::Leader => seen.nodes.holder().is_some() && seen.missing.is_none(),
+        WaitFor::Quorum => seen.nodes.reachable() >= seen.nodes.quorum(),
+    }
+}
+
+fn condition_name(what: WaitFor) -> &'static str {
+    match what {
+        WaitFor::Leader => "leader",
+        WaitFor::Quorum => "quorum",
+    }
+}
+
+/// The reason why the condition is not met yet.
+#[derive(PartialEq)]
+enum Reason {
+    NoLeader(NoLeader),
+    Other(String),
+}
+
+impl Reason {
+    fn new(what: WaitFor, PollResult { nodes: seen, missing }: &PollResult) -> Self {
+        if what == WaitFor::Leader {
+            return missing.clone().map_or_else(|| Self::NoLeader(seen.no_leader()), Self::Other);
+        }
+        let errors = seen.nodes.iter().filter_map(|node| Some((node, node.error?)));
+        let errors = errors.map(|(node, kind)| format!("; {}: {} ({})", node.node, kind.as_str(), kind.advice()));
+        Self::Other(format!("{}{}", seen.answering(), errors.collect::<String>()))
+    }
+}
+
+impl std::fmt::Display for Reason {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::NoLeader(NoLeader::Free) => f.write_str(
+                "the lock is free, and no replica takes it (if one runs, its /readyz says why, and for how long)",
+            ),
+            Self::NoLeader(reason) => reason.fmt(f),
+            Self::Other(reason) => f.write_str(reason),
+        }
+    }
+}
+
+fn text(what: WaitFor, timeout: Duration, seen: &PollResult) -> String {
+    if !is_met(what, seen) {
+        let timeout = humantime::format_duration(timeout);
+        return format!("no {} within {timeout}: {}", condition_name(what), Reason::new(what, seen));
+    }
+    match what {
+        WaitFor::Leader => format!("leader: {}", seen.nodes.summary()),
+        WaitFor::Quorum => format!("quorum: {}", seen.nodes.answering()),
+    }
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct WaitReport<'a> {
+    schema: u32,
+    lock: &'a str,
+    r#for: &'static str,
+    met: bool,
+    holder: Option<String>,
+    holder_kind: Option<HolderKind>,
+    token: Option<u64>,
+    quorum: Quorum,
+    /// The reason why the condition is not met.
+    reason: Option<String>,
+}
+
+fn json(lock: &str, what: WaitFor, seen: &PollResult) -> Lines {
+    let held = seen.nodes.holder();
+    let (holder, holder_kind) = describe(held.as_ref().map(|held| &held.owner));
+    let report = WaitReport {
+        schema: 1,
+        lock,
+        r#for: condition_name(what),
+        met: is_met(what, seen),
+        holder,
+        holder_kind,
+        token: held.and_then(|held| held.token),
+        quorum: seen.nodes.quorum_report(),
+        reason: (!is_met(what, seen)).then(|| Reason::new(what, seen).to_string()),
+    };
+    Lines::json(&report)
+}

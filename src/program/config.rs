@@ -1,0 +1,38 @@
+//! Parses and validates the raw arguments from [`crate::program::cli`] into one configuration type per subcommand.
+//!
+//! All config errors are reported at once. Validation may read files, but never contacts a backend.
+
+mod run;
+mod commands;
+mod inject;
+mod shutdown;
+mod target;
+mod nodes;
+mod lease;
+mod endpoints;
+mod app;
+mod checks;
+mod priority;
+mod proxy;
+mod proxy_port;
+mod kubernetes;
+mod work;
+mod value;
+mod error;
+mod error_list;
+#[cfg(test)]
+mod tests;
+
+pub use self::commands::{
+    CompletionsConfig, DemoConfig, DoctorConfig, DrainConfig, FenceConfig, InstallConfig, LabelLeaderConfig,
+    ReplicasConfig, ResignConfig, StatusConfig, WaitConfig,
+};
+pub(crate) use self::endpoints::default_control;
+pub use self::error::ValueError;
+pub use self::error_list::{Checked, ConfigError, ConfigErrorEntry, ConfigErrors, FromArgs};
+pub use self::inject::InjectConfig;
+pub use self::kubernetes::Pod;
+pub use self::run::{Config, ReleaseLockConfig};
+pub(crate) use self::shutdown::ShutdownTimes;
+pub use self::target::Target;
+pub use self::value::{Listen, Output, WaitFor};

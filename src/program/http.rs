@@ -1,0 +1,104 @@
+//! The HTTP endpoints: probes, `/leader`, metrics and the status page on `--listen`, and the control API on a separate
+//! socket.
+//!
+//! Every response is computed at request time from a leadership value that carries its deadline. A hung election
+//! therefore cannot keep an endpoint reporting that this replica leads.
+
+use std::future::ready;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::header::ACCEPT;
+use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::response::Response;
+use axum::routing::get;
+use serde::Serialize;
+use tokio::sync::Semaphore;
+
+use crate::metrics;
+use crate::program::output::log;
+
+pub mod client;
+mod endpoints;
+mod response;
+mod probe;
+mod handover;
+pub mod report;
+mod stream;
+mod page;
+pub mod control;
+mod faults;
+mod listener;
+mod files;
+mod peer;
+mod serve;
+mod connection;
+
+pub use control::{ControlAddress, control};
+pub use endpoints::Endpoints;
+pub use faults::{Faults, HasCommand, ReplicaFault, faults_of_replicas};
+pub use files::{MAX_CONNECTIONS, WANTED_FILES, raise_open_files, spare_files};
+pub use listener::{BindError, Listener, bind_control, bind_everywhere, bind_for_proxy, bind_tcp};
+pub use report::{Report, Reporter};
+pub use serve::serve;
+
+use endpoints::{read, with_validity};
+use response::{json, line, respond};
+
+/// Returns the router for `--listen`. These routes are unauthenticated.
+pub fn public(endpoints: Endpoints) -> Router {
+    let streams = Arc::new(Semaphore::new(stream::MAX_STREAMS));
+    let leader = |State(endpoints): State<Arc<Endpoints>>, uri: Uri| {
+        ready(with_validity(&endpoints.watch, &uri, |limit| {
+            json(&Report::promised(&endpoints.reporter, &endpoints.watch, limit))
+        }))
+    };
+    let stream = move |State(endpoints): State<Arc<Endpoints>>, uri: Uri| {
+        ready(with_validity(&endpoints.watch, &uri, |limit| stream::answer(&endpoints, limit, &streams)))
+    };
+    let router =
+        if endpoints.proxy.is_some() { Router::new().route("/drained", get(handover::drained)) } else { Router::new() };
+    router
+        .route("/readyz", read(probe::ready))
+        .route("/healthz", read(probe::healthy))
+        .route("/livez", read(probe::live))
+        .route("/startupz", read(probe::started))
+        .route("/metrics", get(scrape))
+        .route("/leader", get(leader))
+        .route("/leader/stream", get(stream))
+        .route("/routez", read(probe::routed))
+        .route(
+            "/",
+            get(|State(endpoints): State<Arc<Endpoints>>, headers: HeaderMap| ready(root(&endpoints, &headers))),
+        )
+        .fallback(|| ready(line(StatusCode::NOT_FOUND, "no such path")))
+        .with_state(Arc::new(endpoints))
+}
+
+/// Serves `/`. Browsers get the status page. Other clients get the leader's name in the format of the legacy
+/// leader-elector sidecar, which an app can compare with its own name.
+fn root(endpoints: &Endpoints, headers: &HeaderMap) -> Response {
+    #[derive(Serialize)]
+    struct Name {
+        name: String,
+    }
+    if headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).is_some_and(|a| a.contains("text/html")) {
+        return page::answer(endpoints);
+    }
+    json(&Name { name: Report::current(&endpoints.reporter, &endpoints.watch).holder.unwrap_or_default() })
+}
+
+/// Serves `/metrics`.
+async fn scrape(State(endpoints): State<Arc<Endpoints>>) -> Response {
+    // Yield, so that back-to-back scrapes on one connection cannot delay a signal or a probe.
+    tokio::task::yield_now().await;
+    let (leadership, now) = endpoints.leadership();
+    endpoints.metrics.set_dropped_lines(log::dropped_lines());
+    let text = endpoints.metrics.render(&leadership, now, endpoints.watch.last_tick());
+    respond(StatusCode::OK, metrics::CONTENT_TYPE, Body::from(text))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,84 @@
+//! The state shared by all handlers, and helpers for the routes on `--listen` and `--control`.
+
+use std::future::ready;
+use std::sync::{Arc, Once};
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::{StatusCode, Uri};
+use axum::response::Response;
+use axum::routing::{MethodRouter, get};
+use tracing::warn;
+
+use super::report::{Report, Reporter};
+use super::response::{json, line};
+use crate::clock::{Moment, millis};
+use crate::driver::requests::Requests;
+use crate::driver::watch::Watch;
+use crate::input::duration;
+use crate::metrics::Metrics;
+use crate::program::kubernetes::Routing;
+use crate::program::proxy::Status;
+use redleader_core::leadership::Leadership;
+
+/// The state shared by all handlers.
+#[derive(Clone, Debug)]
+pub struct Endpoints {
+    /// The replica's state and its view of the lock.
+    pub watch: Watch,
+    /// The metrics served on `/metrics`.
+    pub metrics: Metrics,
+    /// The identity of the replica and its lock, for reports.
+    pub reporter: Reporter,
+    /// The lock's TTL, from which the thresholds of `/healthz` and `/livez` are derived.
+    pub ttl: Duration,
+    /// The channel that forwards control requests to the election.
+    pub requests: Requests,
+    /// The label state for `/routez`, or `None` if no label is published.
+    pub routing: Option<Routing>,
+    /// The wait of `drain --handover` and `/drained`.
+    pub routing_delay: Duration,
+    /// The proxy's state, or `None` without a proxy.
+    pub proxy: Option<Status>,
+}
+
+impl Endpoints {
+    /// Returns the leadership and the time at which to evaluate it.
+    pub(super) fn leadership(&self) -> (Arc<Leadership>, Moment) {
+        self.watch.snapshot()
+    }
+}
+
+/// Returns a read-only route. Methods other than GET and HEAD get a 405.
+pub(super) fn read(answer: fn(&Endpoints) -> Response) -> MethodRouter<Arc<Endpoints>> {
+    get(move |State(endpoints): State<Arc<Endpoints>>| ready(answer(&endpoints)))
+}
+
+/// Serves `/leader` on `--control`, for the CLI.
+pub(super) fn leader(endpoints: &Endpoints) -> Response {
+    json(&Report::current(&endpoints.reporter, &endpoints.watch))
+}
+
+/// Calls `answer` with the maximum validity from the query parameter `for`, which is unlimited by default.
+pub(super) fn with_validity(watch: &Watch, uri: &Uri, answer: impl FnOnce(Duration) -> Response) -> Response {
+    let mut parameters = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+    match parameters.find(|(key, _)| key == "for").map(|(_, value)| duration::parse(&value)) {
+        None => answer(Duration::MAX),
+        Some(Ok(limit)) => {
+            warn_if_unattainable(watch, limit);
+            answer(limit)
+        }
+        Some(Err(err)) => line(StatusCode::BAD_REQUEST, format_args!("`for` {err}")),
+    }
+}
+
+/// Warns of a `for` that no response can reach, because an app that waits for that validity never works. Apps repeat
+/// their request all the time, so only the first is logged.
+fn warn_if_unattainable(watch: &Watch, wanted: Duration) {
+    static WARNING: Once = Once::new();
+    let Some(limit) = watch.max_validity().filter(|limit| *limit <= wanted) else { return };
+    let reason = "validForMs is always below limit_ms, so an app that waits for its ?for= never works: raise --ttl to \
+                  at least twice that time, or ask for less";
+    WARNING
+        .call_once(|| warn!(for_ms = millis(wanted), limit_ms = millis(limit), reason, "requested validity too long"));
+}

@@ -1,0 +1,145 @@
+//! Holds a request until a leader has admitted it.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::{MIN_PAUSE, Router};
+use crate::backoff::{Backoff, sleep};
+use crate::clock::{self, Moment};
+use crate::program::proxy::failure::{Cause, Failure};
+use crate::program::proxy::log::Event;
+use crate::program::proxy::queue::{Queue, Turn};
+use crate::program::proxy::settings::{Port, Protocol};
+use crate::program::proxy::socket::Socket;
+use crate::program::proxy::upstream::Upstream;
+
+/// The longest pause between two probes for the held requests of a port.
+const MAX_PROBE_PAUSE: Duration = Duration::from_millis(50);
+/// The time after which a held request is logged. An ordinary handover is over by then.
+const LONG_HOLD: Duration = Duration::from_secs(2);
+
+impl Router {
+    /// Returns a new admitted connection for a request that `client` sent at `since`.
+    pub(in crate::program::proxy) async fn find(
+        &self,
+        port: Port,
+        client: &Socket,
+        since: Moment,
+    ) -> Result<Upstream, Failure> {
+        let waiting = self.queues.borrow().get(&port.app).and_then(Weak::upgrade);
+        // Behind held requests, a try of its own would only add load to a leader that may be overloaded.
+        let queue = match waiting {
+            Some(queue) => queue,
+            None => match self.try_latest(port).await {
+                Ok(upstream) => return Ok(upstream),
+                Err(failure) => self.queue_after(port, failure),
+            },
+        };
+        // Few requests are held, so this is not part of every connection's memory.
+        Box::pin(self.hold(port, client, since, &queue)).await
+    }
+
+    /// Returns the queue for a request whose first try has failed.
+    fn queue_after(&self, port: Port, failure: Failure) -> Rc<Queue> {
+        let mut queues = self.queues.borrow_mut();
+        let known = queues.entry(port.app).or_default();
+        let queue = known.upgrade().unwrap_or_else(|| Rc::new(Queue::new(failure.clone())));
+        *known = Rc::downgrade(&queue);
+        queue.note_failure(failure);
+        queue
+    }
+
+    async fn hold(&self, port: Port, client: &Socket, since: Moment, queue: &Queue) -> Result<Upstream, Failure> {
+        let _held = Held::new(self, since);
+        let left = async {
+            client.closed().await;
+            if !has_left(client, port.protocol) {
+                pending::<()>().await;
+            }
+        };
+        let admitted = tokio::select! {
+            biased;
+            () = left => None,
+            () = queue.expired(since, self.context.hold) => return Err(queue.last_failure()),
+            never = self.log_long_hold(queue, client, since) => match never {},
+            upstream = self.await_admission(port, queue) => Some(upstream),
+        };
+        // The log keeps the error that made the client wait.
+        let gone = || Failure { cause: Cause::ClientGone, ..queue.last_failure() };
+        admitted.filter(|_| !has_left(client, port.protocol)).ok_or_else(gone)
+    }
+
+    async fn log_long_hold(&self, queue: &Queue, client: &Socket, since: Moment) -> Infallible {
+        sleep((since + LONG_HOLD).since(clock::now())).await;
+        self.log.failure(Event::RequestHeld, &queue.last_failure(), client.address);
+        pending().await
+    }
+
+    async fn await_admission(&self, port: Port, queue: &Queue) -> Upstream {
+        let position = queue.join();
+        let upstream = loop {
+            match position.turn().await {
+                Turn::Probe => break self.probe(port, queue).await,
+                Turn::Once => match self.try_latest(port).await {
+                    Ok(upstream) => break upstream,
+                    Err(failure) => queue.note_failure(failure),
+                },
+            }
+        };
+        queue.note_admission();
+        upstream
+    }
+
+    /// Tries the leader until it admits a request.
+    async fn probe(&self, port: Port, queue: &Queue) -> Upstream {
+        let mut leader = self.leader.subscribe();
+        let mut backoff = Backoff::new(MIN_PAUSE);
+        loop {
+            match self.try_latest(port).await {
+                Ok(upstream) => return upstream,
+                Err(failure) => queue.note_failure(failure),
+            }
+            if timeout(backoff.pause(MAX_PROBE_PAUSE), leader.changed()).await.is_ok() {
+                backoff.reset();
+            }
+        }
+    }
+}
+
+/// Returns true if a held request should be dropped, because its client has closed the connection.
+fn has_left(client: &Socket, protocol: Protocol) -> bool {
+    match protocol {
+        // The client has probably given up, and may send the request again.
+        Protocol::Http => client.is_closed(),
+        // Many protocols expect no answer, and the client considers its bytes delivered.
+        Protocol::Tcp => client.is_closed() && client.unread_bytes() == 0,
+    }
+}
+
+/// A guard that counts one held request.
+struct Held<'a> {
+    router: &'a Router,
+    since: Moment,
+}
+
+impl<'a> Held<'a> {
+    fn new(router: &'a Router, since: Moment) -> Self {
+        router.held.update(|held| held + 1);
+        router.request_held.notify_waiters();
+        router.context.metrics.held.inc();
+        Self { router, since }
+    }
+}
+
+impl Drop for Held<'_> {
+    fn drop(&mut self) {
+        let metrics = &self.router.context.metrics;
+        self.router.held.update(|held| held - 1);
+        metrics.held.dec();
+        metrics.hold_duration.observe(clock::now().since(self.since).as_secs_f64());
+    }
+}

@@ -1,0 +1,63 @@
+//! Process supervision: runs the user's command (CMD) and its hooks only while this replica is the leader. A *child* is
+//! one run of CMD or of a hook, and the *work* is all of them together.
+//!
+//! A child must not outlive the leadership that it was started for, even if the wrapper (`redleader run -- CMD`) hangs,
+//! is stopped or gets SIGKILL. The wrapper therefore does not start the child itself. It starts a *reaper*, which
+//! starts a *watchdog*, which starts the child. Reaper and watchdog are a hidden subcommand of this binary.
+//!
+//! ```text
+//! wrapper                    redleader run -- CMD   sends each `Order` to the watchdog, and receives each `Report`
+//! └─ reaper                  rl-sentinel            cleans up after the watchdog and the wrapper
+//!    └─ watchdog             redleader-guard        enforces the deadline with a CLOCK_BOOTTIME timer
+//!       └─ child             CMD or a hook          leads its own process group
+//!          └─ descendants
+//! ```
+//!
+//! * The watchdog receives every new deadline. If none arrives in time, or the wrapper is gone, it kills the child's
+//!   process group and every descendant. It exits when no process is left.
+//! * Wrapper, reaper and watchdog are subreapers, so no descendant escapes by a double fork, whichever of them dies.
+//! * The parent-death signal kills the child when the watchdog dies ([`crate::program::commands::die_with_parent`]).
+//! * Where the system allows it, the child runs in its own cgroup, which the kernel kills as a whole ([`Containment`]).
+//! * If wrapper and watchdog die together, the reaper kills the remaining processes.
+//! * If the wrapper has died, the reaper releases its lock once no process is left.
+//! * [`StopPlan`] schedules the stop signal and SIGKILL so that every process is dead before the deadline.
+//!
+//! One risk remains: if wrapper, watchdog and child are all stopped at once and continued later, the child may act
+//! before the watchdog's timer fires. Only the fencing token protects against that.
+
+mod policy;
+mod stop_plan;
+mod executable;
+mod wrapper;
+mod child;
+mod message;
+mod channel;
+pub mod watchdog;
+mod cascade;
+mod descendants;
+mod containment;
+mod cgroup;
+mod reaper;
+pub(crate) mod instance_lock;
+mod state;
+mod stop_signals;
+mod terminal;
+mod orphans;
+mod forward;
+mod inherited;
+mod suspension;
+mod panic;
+
+pub(crate) use cgroup::Cgroup;
+pub use child::kill_group_at_once;
+pub use containment::Containment;
+pub use executable::{CommandError, Program, Programs};
+pub use forward::FORWARDED;
+pub use inherited::{Inherited, unblock_signals};
+pub use panic::{end_on_panic, restart_on_panic};
+pub use policy::{OnExit, OnLost, Once, StopTarget, Work};
+pub use state::WorkState;
+pub use stop_plan::{StopPlan, StopTimes};
+pub use stop_signals::StopSignals;
+pub use suspension::{Suspension, is_job};
+pub use wrapper::{Plan, Wrapper};
