@@ -27,7 +27,7 @@ var (
 	ttl      = flag.Duration("ttl", 15*time.Second, "its duration; the other times keep their default proportions")
 	release  = flag.Bool("release", false, "set ReleaseOnCancel")
 	stopsIn  = flag.Duration("stops-in", 0, "how long the work goes on after SIGTERM has cancelled the election")
-	lines    = flag.String("lines", "", "a file that the work writes to, as tests/witness does")
+	lines    = flag.String("lines", "", "a file that the work writes to, as tests/programs/witness does")
 	plugin   = flag.String("plugin", "", "a credential plugin to use instead of the service account's token")
 )
 

@@ -87,7 +87,7 @@ fn versions() -> Vec<String> {
     vec![
         format!("{} (commit {commit}{changed})", of_crate("redleader")),
         format!("Redis {server}"),
-        format!("go-redsync {}", of_module("tests/go-redsync", "github.com/go-redsync/redsync/v4")),
+        format!("go-redsync {}", of_module("tests/programs/go-redsync", "github.com/go-redsync/redsync/v4")),
         format!("client-go {}", of_module("benches/client-go", "k8s.io/client-go")),
         of_crate("rslock"),
         output_of("rustc", &["--version"]).split(" (").next().unwrap().to_owned(),

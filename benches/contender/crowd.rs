@@ -1,4 +1,4 @@
-//! Several candidates that take turns holding one lock. `tests/go-redsync/crowd.go` does the same with go-redsync. Both
+//! Several candidates that take turns holding one lock. `tests/programs/go-redsync/crowd.go` does the same with go-redsync. Both
 //! print `released` and `won`, each with the boot time in microseconds.
 
 use std::future::pending;

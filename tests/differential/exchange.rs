@@ -97,7 +97,7 @@ impl Exchange {
         }
     }
 
-    /// Returns the request target, with the query that `tests/apps/echo.go` describes.
+    /// Returns the request target, with the query that `tests/programs/apps/echo.go` describes.
     pub fn target(&self) -> String {
         let Reply { status, size, framing, end, pause_ms } = self.reply;
         let framing = match framing {

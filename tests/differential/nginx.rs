@@ -5,7 +5,7 @@ use test_support::Port;
 use crate::exchange::content;
 use crate::generator::SIZES;
 
-/// The report of `tests/apps/echo.go` in one line. nginx can log only the headers that it is asked for by name.
+/// The report of `tests/programs/apps/echo.go` in one line. nginx can log only the headers that it is asked for by name.
 const REPORT: &str = concat!(
     r#"{"id": "$http_x_id", "line": "$request", "body": "unread", "headers": [["Host", "$http_host"], "#,
     r#"["Content-Length", "$http_content_length"], ["Cookie", "$http_cookie"], "#,

@@ -1,4 +1,4 @@
-//! A scripted version of `tests/apps/echo.go`. It does what the real servers cannot be told to do: resets, pauses,
+//! A scripted version of `tests/programs/apps/echo.go`. It does what the real servers cannot be told to do: resets, pauses,
 //! trailers, HTTP/1.0 responses, and bodies that end with the connection.
 
 use std::collections::HashMap;

@@ -30,7 +30,7 @@ pub enum Kind {
     Scripted,
 }
 
-/// A running app that reports its requests as `tests/apps/echo.go` does.
+/// A running app that reports its requests as `tests/programs/apps/echo.go` does.
 pub enum Server {
     Echo { process: Process, port: Port },
     Nginx(Nginx),
@@ -57,7 +57,7 @@ impl Server {
     fn echo(mut command: Command, args: &[&str]) -> Self {
         let port = Port::claim();
         command.args(args).arg(port.address());
-        command.current_dir(repository().join("tests/apps")).env("PYTHONDONTWRITEBYTECODE", "1");
+        command.current_dir(repository().join("tests/programs/apps")).env("PYTHONDONTWRITEBYTECODE", "1");
         let process = Process::start("app", command);
         wait_until_listening(&process, &port.address());
         Self::Echo { process, port }

@@ -1,6 +1,6 @@
 //! Eight callers that POST to a Service without retries, and the check of their requests against the apps' logs.
 //!
-//! The apps are the servers in tests/apps, which log the start and the end of each request.
+//! The apps are the servers in tests/programs/apps, which log the start and the end of each request.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;

@@ -1,4 +1,4 @@
-//! The clients in `tests/apps` for continuous load, and single requests that a test controls.
+//! The clients in `tests/programs/apps` for continuous load, and single requests that a test controls.
 
 use std::collections::BTreeMap;
 use std::net::TcpStream;

@@ -129,18 +129,18 @@ fn go() -> Command {
     program("proxy-app call")
 }
 
-/// Returns the command for a program in `tests/grpc`.
+/// Returns the command for a program in `tests/programs/grpc`.
 fn script(file: &str) -> Command {
     let (interpreter, variable, library) = match file.split_once('.') {
         Some((_, "py")) => ("python3", "PYTHONPATH", "grpc/python"),
         _ => ("node", "NODE_PATH", "grpc/node_modules"),
     };
     let mut command = Command::new(interpreter);
-    command.arg(repository().join("tests/grpc").join(file)).env(variable, installed(library));
+    command.arg(repository().join("tests/programs/grpc").join(file)).env(variable, installed(library));
     command
 }
 
-/// Starts a server in `tests/grpc`, and then its sidecar.
+/// Starts a server in `tests/programs/grpc`, and then its sidecar.
 fn start_pod(template: Template, identity: &str, nodes: &[String]) -> Pod {
     let ports = Ports::claim();
     let mut command = script(template.app);

@@ -1,5 +1,5 @@
 //! Tests of the proxy while the leader changes, with the real binary, real Redis nodes, and the ordinary servers and
-//! clients in `tests/apps`.
+//! clients in `tests/programs/apps`.
 //!
 //! `tests/e2e/cases/proxy/upgrade.rs` runs `rollout` on a Lease. That module and its imports therefore use `super`.
 

@@ -1,4 +1,4 @@
-//! Builds and starts the programs in `tests/apps`.
+//! Builds and starts the programs in `tests/programs/apps`.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ const BUILD_TIMEOUT: Duration = Duration::from_mins(10);
 /// With these flags Go shares the compiled standard library with the other Go programs of the tests.
 const GO_FLAGS: [&str; 3] = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false"];
 
-/// Returns the command that runs a file in `tests/apps`, or for `proxy-app MODE` the program in `tests/proxy/app`.
+/// Returns the command that runs a file in `tests/programs/apps`, or for `proxy-app MODE` the program in `tests/programs/proxy-app`.
 pub fn program(file: &str) -> Command {
     if let Some(mode) = file.strip_prefix("proxy-app ") {
         let mut command = Command::new(installed("proxy-app/app"));
@@ -38,7 +38,7 @@ pub fn installed(name: &str) -> PathBuf {
 }
 
 fn source(file: &str) -> PathBuf {
-    repository().join("tests/apps").join(file)
+    repository().join("tests/programs/apps").join(file)
 }
 
 /// Returns a Python that has `requests`. apt installs it only for the system's Python, which may not be first in PATH.

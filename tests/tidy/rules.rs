@@ -45,7 +45,7 @@ fn only_the_command_line_reads_the_environment() {
 #[test]
 fn tests_sleep_in_one_place() {
     // The witness and the sample app are not tests, and sleep as part of their work.
-    let programs = ["tests/witness/witness.rs", "tests/e2e/web/web.rs"].map(Path::new);
+    let programs = ["tests/programs/witness/witness.rs", "tests/e2e/web/web.rs"].map(Path::new);
     let allowed = [&programs[..], &["crates/test-support/src/wait.rs", "tests/tidy/rules.rs"].map(Path::new)].concat();
     let files = ["tests", "crates/test-support"].into_iter().flat_map(|directory| files_under(directory, "rs"));
     for file in files.filter(|file| !allowed.contains(&file.as_path())) {

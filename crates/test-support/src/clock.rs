@@ -1,4 +1,4 @@
-//! Clocks that a test can shift for individual processes, through the preloaded library in `tests/clock-shim`.
+//! Clocks that a test can shift for individual processes, through the preloaded library in `tests/programs/clock-shim`.
 
 use std::time::Duration;
 

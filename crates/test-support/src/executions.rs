@@ -1,4 +1,4 @@
-//! The requests that the servers in `tests/apps` log, and the checks for repeated and overlapping ones.
+//! The requests that the servers in `tests/programs/apps` log, and the checks for repeated and overlapping ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -120,7 +120,7 @@ impl HttpClient {
         Ok(response)
     }
 
-    /// Posts `size` bytes to a server in `tests/apps`, which works on them for `ms` milliseconds. Returns an error
+    /// Posts `size` bytes to a server in `tests/programs/apps`, which works on them for `ms` milliseconds. Returns an error
     /// unless the server confirms this ID and the whole body.
     pub fn post_work(&mut self, id: u64, ms: u64, size: usize) -> Result<(), String> {
         let response = self.request("POST", &format!("/?id={id}&ms={ms}"), "", &"x".repeat(size));

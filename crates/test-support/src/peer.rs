@@ -15,7 +15,7 @@ use super::wait::eventually;
 pub struct Peer(Process);
 
 impl Peer {
-    /// Starts `peer MODE ARGS… LOCK ADDRESSES…`. `tests/go-redsync/main.go` documents the modes.
+    /// Starts `peer MODE ARGS… LOCK ADDRESSES…`. `tests/programs/go-redsync/main.go` documents the modes.
     pub fn start<S: AsRef<str>>(mode: &str, lock: &str, addresses: &[S], args: &[&str]) -> Self {
         let program = cache().join("go-redsync/peer");
         assert!(program.exists(), "{} is missing: run scripts/setup", program.display());

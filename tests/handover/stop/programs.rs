@@ -133,7 +133,7 @@ fn loses_no_write(name: &str, launcher: Launcher, start: Start) {
 fn loses_no_job(start: Start) {
     const JOBS: usize = 3;
     let (nodes, broker) = (start_nodes(), Servers::start(1));
-    let (broker, apps) = (&broker[0], repository().join("tests/apps"));
+    let (broker, apps) = (&broker[0], repository().join("tests/programs/apps"));
     let environment = ["env", &format!("BROKER_URL={}", broker.url()), &format!("PYTHONPATH={}", apps.display())];
     let celery = ["/usr/bin/python3", "-B", "-m", "celery", "--app=jobs", "worker", &format!("--concurrency={JOBS}")];
     let command = start.command(words(&[&environment[..], &celery, &["--without-mingle"]].concat()));

@@ -66,7 +66,7 @@ pub fn after_kubert(cluster: &Cluster) {
 
 fn build_kubert() -> PathBuf {
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("kubert");
-    cargo_build(&package().join("tests/kubert"), &target, &["--locked"]);
+    cargo_build(&package().join("tests/programs/kubert"), &target, &["--locked"]);
     target.join("debug/kubert-elector")
 }
 

@@ -66,13 +66,13 @@ pub fn deletion_and_rollout(cluster: &Cluster) {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// Builds `tests/proxy/app`, imports its image, and returns the program.
+/// Builds `tests/programs/proxy-app`, imports its image, and returns the program.
 fn import(cluster: &Cluster) -> PathBuf {
     let root = cluster.root().join("grpc-image");
     let mut go = Command::new("go");
     // These are the flags of scripts/setup, so gRPC is not compiled again.
     go.args(["build", "-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false", "-o"]).arg(root.join("app"));
-    go.current_dir(package().join("tests/proxy/app")).env("CGO_ENABLED", "0");
+    go.current_dir(package().join("tests/programs/proxy-app")).env("CGO_ENABLED", "0");
     must_succeed("go build", go.output().expect("go is there"));
     image(IMAGE, &root, "/app");
     root.join("app")

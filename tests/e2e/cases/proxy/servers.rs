@@ -1,4 +1,4 @@
-//! Images and releases of the servers in tests/apps.
+//! Images and releases of the servers in tests/programs/apps.
 
 use std::process::Command;
 use std::sync::Once;
@@ -42,7 +42,8 @@ impl Server {
     }
 
     fn import(self, cluster: &Cluster, reference: &str) {
-        let (root, sources) = (cluster.root().join(format!("{}-image", self.name())), package().join("tests/apps"));
+        let (root, sources) =
+            (cluster.root().join(format!("{}-image", self.name())), package().join("tests/programs/apps"));
         match self {
             Self::Go => {
                 let mut go = Command::new("go");

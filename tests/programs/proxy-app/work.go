@@ -30,7 +30,7 @@ func (text) Unmarshal(data []byte, message any) error {
 // serveWork serves a unary method that knows nothing of redleader, and ignores cancellation.
 //
 // The request "ID MILLISECONDS FILLER" works for that time, and gets the answer "ID". The metadata `padding` returns
-// as a trailer. The log is that of tests/apps/server.go, without a token.
+// as a trailer. The log is that of tests/programs/apps/server.go, without a token.
 func serveWork(address string) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
@@ -55,7 +55,7 @@ func serveWork(address string) error {
 
 // callWork runs three callers on one channel to each address, without a retry policy, until it is killed.
 //
-// It prints "ID STATUS ERROR" for each call, as tests/apps/client.go does. An ID begins with "go.ROUTE.", where ROUTE
+// It prints "ID STATUS ERROR" for each call, as tests/programs/apps/client.go does. An ID begins with "go.ROUTE.", where ROUTE
 // is the index of the address.
 func callWork(cancels bool, addresses []string) {
 	for route, address := range addresses {

@@ -1,4 +1,4 @@
-module redleader.dev/tests/go-redsync
+module redleader.dev/tests/programs/go-redsync
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module redleader.dev/tests/etcd-client
+module redleader.dev/tests/programs/etcd-client
 
 go 1.26.0
 

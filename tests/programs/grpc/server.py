@@ -1,4 +1,4 @@
-"""The grpcio version of `app work` in tests/proxy/app. Usage: server.py ADDRESS
+"""The grpcio version of `app work` in tests/programs/proxy-app. Usage: server.py ADDRESS
 
 The time of a call whose ID contains `.expiring` counts from its sending, so that it ends a fixed time after its
 deadline however long it was on its way.

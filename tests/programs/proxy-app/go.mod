@@ -1,4 +1,4 @@
-module redleader.dev/tests/proxy/app
+module redleader.dev/tests/programs/proxy-app
 
 go 1.26.0
 
