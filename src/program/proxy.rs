@@ -49,7 +49,7 @@ use redleader_core::request::Request;
 pub use admission::WORK_LIMIT;
 pub use router::Context;
 pub use server::{Listener, Purpose};
-pub use settings::{HoldLimits, Port, Protocol, Settings};
+pub use settings::{ForwardedFor, HoldLimits, Port, Protocol, Settings};
 pub use status::Status;
 pub use switch::{AppState, GateSwitch, Startup};
 

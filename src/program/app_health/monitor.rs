@@ -99,6 +99,9 @@ impl AppMonitor {
         {
             gate.set_app_state(token, state);
         }
+        if let Some(gate) = &self.gate {
+            gate.set_started_up_at(machine.started_up_at());
+        }
         actions
     }
 

@@ -226,6 +226,13 @@ pub struct AppArgs {
     /// docs/guides/app-failures.md.
     #[arg(long, value_name = "CHECK", env = "REDLEADER_LIVENESS_CHECK", hide_env_values = true)]
     pub liveness_check: Option<String>,
+    /// After each start of CMD, hold requests until this check has passed. It has the forms of
+    /// `--proxy-startup-check`.
+    ///
+    /// It never stops CMD, and does not delay the liveness check. Once it has passed, it is not run again until CMD
+    /// restarts or reopens its ports. Without `--proxy`, only the log and the commands report its result.
+    #[arg(long, value_name = "CHECK", env = "REDLEADER_READINESS_CHECK", hide_env_values = true)]
+    pub readiness_check: Option<String>,
     /// Write the JSON response of /leader to this file.
     ///
     /// The file is replaced atomically on every change and every extend, and is removed on exit. A crash leaves it
@@ -324,7 +331,8 @@ pub struct ProxyArgs {
     pub proxy_max_connections: String,
     /// Maximum time for which a step-down waits for requests in flight (default: the stop timeout).
     ///
-    /// All other clients wait meanwhile. CMD gets its whole `--stop-timeout` afterwards.
+    /// All other clients wait meanwhile. CMD then gets its stop signal and its whole `--stop-timeout`, in which open
+    /// requests continue. Without CMD, they are cut.
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_PROXY_DRAIN_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
     pub proxy_drain_timeout: Option<String>,
@@ -336,6 +344,15 @@ pub struct ProxyArgs {
     /// With CMD, it also works without `--proxy`.
     #[arg(long, value_name = "CHECK", env = "REDLEADER_PROXY_STARTUP_CHECK", hide_env_values = true)]
     pub proxy_startup_check: Option<String>,
+    /// Handling of an X-Forwarded-For header that a request already has: append or keep.
+    ///
+    /// append: add the client's address to it.
+    ///
+    /// keep: leave it unchanged, so that the app sees no further hop behind an ingress controller. Any client that can
+    /// reach a proxy port can then forge its address.
+    #[arg(long, value_name = "POLICY", default_value = "append")]
+    #[arg(env = "REDLEADER_PROXY_FORWARDED_FOR", hide_env_values = true)]
+    pub proxy_forwarded_for: String,
     /// Time that Services and load balancers need to stop sending connections to a draining replica.
     ///
     /// `drain --handover` and /drained wait this long. Without `--kube-label`, the proxy also keeps its ports open for
@@ -362,6 +379,13 @@ pub struct WorkArgs {
     /// release: release the lock and campaign again after the same backoff.
     #[arg(long, value_name = "POLICY", default_value = "exit", env = "REDLEADER_ON_EXIT", hide_env_values = true)]
     pub on_exit: String,
+    /// Hand over and exit when CMD exits or fails a check, so that the kubelet starts a fresh container.
+    ///
+    /// This overrides `--on-exit`. The exit code is that of CMD, or 1 if that is 0 or a check has failed. After `resign`
+    /// or a lost lock, the replica stays.
+    #[arg(long, value_name = "on|off", env = "REDLEADER_EXIT_ON_FAILURE", hide_env_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
+    pub exit_on_failure: String,
     /// Action to take when leadership is lost: stop, signal=SIG or exit.
     ///
     /// stop: stop CMD and campaign again.

@@ -9,12 +9,13 @@ use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
 use crate::program::config::proxy_port::{self, Side};
 use crate::program::config::value;
-use crate::program::proxy::{Port, Protocol, Settings};
+use crate::program::proxy::{ForwardedFor, Port, Protocol, Settings};
 use redleader_core::timing::Timing;
 
 const DEFAULT_PEER_PORT: u16 = 9798;
 const MAX_CONNECTIONS: u32 = 1_000_000;
 const MAX_TIME: Duration = Duration::from_hours(24);
+const FORWARDED_FOR: [(&str, ForwardedFor); 2] = [("append", ForwardedFor::Append), ("keep", ForwardedFor::Keep)];
 const NEEDS_PROXY: &str = "has no effect without --proxy: set both or neither";
 
 /// Returns the proxy's settings, or `None` if it is off or they are invalid.
@@ -31,7 +32,11 @@ pub(super) fn settings(
     });
     let max_connections = errors.check("--proxy-max-connections", max);
     let drain_timeout = errors.duration_up_to("--proxy-drain-timeout", args.proxy_drain_timeout.as_deref(), MAX_TIME);
+    let forwarded_for = errors.check("--proxy-forwarded-for", value::choice(&args.proxy_forwarded_for, &FORWARDED_FOR));
     if args.proxy.is_empty() {
+        if forwarded_for == Some(ForwardedFor::Keep) {
+            errors.add("--proxy-forwarded-for", ValueError::Invalid(NEEDS_PROXY));
+        }
         for (flag, value) in
             [("--peer-address", &args.peer_address), ("--proxy-drain-timeout", &args.proxy_drain_timeout)]
         {
@@ -55,6 +60,7 @@ pub(super) fn settings(
         max_connections: max_connections?,
         drain_timeout: drain_timeout.or(timing.map(Timing::stop_timeout))?,
         routing_delay: routing_delay?,
+        forwarded_for: forwarded_for?,
     })
 }
 

@@ -15,6 +15,15 @@ labels! {
     }
 }
 
+/// The handling of an `X-Forwarded-For` header that a request already has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ForwardedFor {
+    /// Add the client's address to it.
+    Append,
+    /// Leave it unchanged.
+    Keep,
+}
+
 /// A proxy port, and the port of the app behind it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Port {
@@ -48,6 +57,8 @@ pub struct Settings {
     pub drain_timeout: Duration,
     /// The time that Services and load balancers need to stop sending connections to this replica.
     pub routing_delay: Duration,
+    /// The handling of an existing `X-Forwarded-For` header.
+    pub forwarded_for: ForwardedFor,
 }
 
 /// The limits of the time for which a request is held.

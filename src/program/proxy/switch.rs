@@ -51,6 +51,8 @@ pub struct GateSwitch {
     pub(super) opened: watch::Sender<Option<Token>>,
     /// The last leadership that the gate was opened for, and the state of the app in it.
     app: watch::Sender<(Option<Token>, AppState)>,
+    /// The time at which the app has been serving for its start budget, while it serves.
+    started_up_at: Mutex<Option<Moment>>,
     /// The app's addresses that have refused their last connection, each with the time.
     refusals: Mutex<HashMap<SocketAddr, Moment>>,
     refused: Notify,
@@ -62,6 +64,7 @@ impl GateSwitch {
             startup,
             opened: watch::Sender::default(),
             app: watch::Sender::new((None, AppState::Serving)),
+            started_up_at: Mutex::default(),
             refusals: Mutex::default(),
             refused: Notify::new(),
         }
@@ -100,6 +103,17 @@ impl GateSwitch {
                 *state = new;
             }
         });
+    }
+
+    /// Sets the time from which [`GateSwitch::is_started_up`] is true.
+    pub fn set_started_up_at(&self, at: Option<Moment>) {
+        *self.started_up_at.lock().unwrap_or_else(PoisonError::into_inner) = at;
+    }
+
+    /// Returns true if the app has been serving for its start budget, so that it will open no further port.
+    #[must_use]
+    pub fn is_started_up(&self) -> bool {
+        self.started_up_at.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|at| at <= clock::now())
     }
 
     pub(super) fn app_state(&self) -> AppState {

@@ -26,6 +26,11 @@ impl Machine {
         }
     }
 
+    /// Returns the time at which the app has been serving for its start budget, or `None` if it does not serve.
+    pub(in crate::program::app_health) fn started_up_at(&self) -> Option<Moment> {
+        if let Phase::Serving { from } = self.phase { Some(from + self.app.start_budget) } else { None }
+    }
+
     /// Returns the reason why the app does not serve, with its earlier failures.
     pub(in crate::program::app_health) fn explanation(&self) -> Option<AppFault> {
         let current = self.fault.clone().or_else(|| self.liveness.as_ref().and_then(Liveness::fault));
