@@ -96,7 +96,7 @@ fn changes(workload: &Workload<'_>, config: &InjectConfig, report: &mut Report) 
     ports.redirect_services(workload, &mut changes, report);
     let peer_policy = network::policies(workload, &ports, &mut changes, report);
 
-    let run = settings::complete(workload, &ports, &mut environment, report)?;
+    let run = settings::complete(workload, config, &ports, &mut environment, report)?;
     Wrapper { image: &config.image, arguments, env: environment.entries, config: &run }
         .add_to(workload, &mut pod, report);
     report.notes.extend(deployment::peak_requests(workload, replicas));

@@ -60,7 +60,7 @@ fn the_app_stops_as_under_the_kubelet() {
     assert_eq!((usual.setting("STOP_TARGET"), usual.setting("STOP_TIMEOUT")), (&json!("program"), &json!("30s")));
     let slow = App::new().with_pod(json!({"terminationGracePeriodSeconds": 600})).inject(&[]);
     assert_eq!(slow.setting("STOP_TIMEOUT"), "600s");
-    // The drain and the app's stop each get the original's period.
+    // The pod outlasts its own app's stop, and holds requests during that of another leader.
     assert!(slow.pod()["terminationGracePeriodSeconds"].as_u64().unwrap() > 1200);
 
     for hook in [
@@ -82,13 +82,70 @@ fn probes_become_checks_on_the_port_of_the_app() {
     let output = App::new().inject(&[]);
     let on = |path| json!({"path": path, "port": 8080});
     assert_eq!(output.check("LIVENESS_CHECK"), json!({"httpGet": on("/healthz"), "initialDelaySeconds": 60}));
-    assert_eq!(output.check("PROXY_STARTUP_CHECK"), json!({"httpGet": on("/ready"), "initialDelaySeconds": 60}));
+    assert_eq!(output.check("READINESS_CHECK"), json!({"httpGet": on("/ready")}));
+    assert_eq!(output.check("PROXY_STARTUP_CHECK"), Value::Null);
     output.says("the app has 90s to start");
 
     let startup = json!({"exec": {"command": ["test", "$(TITLE)", "$$(TITLE)", "$(OTHER)", "$X"]}});
     let output = App::new().with_container(json!({"startupProbe": startup})).inject(&[]);
     let escaped = json!(["test", "Café", "$$(TITLE)", "$$(OTHER)", "$$X"]);
     assert_eq!(output.check("PROXY_STARTUP_CHECK")["exec"]["command"], escaped);
+    assert_eq!(output.check("READINESS_CHECK"), json!({"httpGet": on("/ready")}));
+}
+
+#[test]
+fn a_check_keeps_the_grace_period_of_its_probe() {
+    let probe = json!({"tcpSocket": {"port": 8080}, "terminationGracePeriodSeconds": 2});
+    let app = App::new().with_container(json!({"livenessProbe": null}));
+    let output = app.with_container(json!({"startupProbe": probe, "livenessProbe": probe})).inject(&[]);
+    assert_eq!((output.check("PROXY_STARTUP_CHECK"), output.check("LIVENESS_CHECK")), (probe.clone(), probe));
+}
+
+#[test]
+fn an_invalid_readiness_probe_is_named() {
+    let app = App::new().with_container(json!({"readinessProbe": {"httpGet": {"port": "unknown"}}}));
+    app.is_rejected(&[], &["REDLEADER_READINESS_CHECK", "the pod's readinessProbe"]);
+}
+
+#[test]
+fn a_failure_ends_the_container_unless_the_user_has_chosen_a_policy() {
+    for (flags, exit_on_failure, on_exit) in [
+        (&[][..], json!("on"), "release"),
+        (&["--env=REDLEADER_ON_EXIT=release"], Value::Null, "release"),
+        (&["--env=REDLEADER_ON_EXIT=restart"], Value::Null, "restart"),
+        (&["--env=REDLEADER_EXIT_ON_FAILURE=off"], json!("off"), "release"),
+    ] {
+        for app in [App::new(), App::new().without("Service")] {
+            let output = app.inject(flags);
+            assert_eq!(output.setting("EXIT_ON_FAILURE"), &exit_on_failure, "{flags:?}");
+            assert_eq!(output.setting("ON_EXIT"), on_exit, "{flags:?}");
+        }
+    }
+}
+
+#[test]
+fn the_drain_is_short_whatever_the_grace_period() {
+    let app = App::new().with_pod(json!({"terminationGracePeriodSeconds": 300}));
+    assert_eq!(app.inject(&[]).setting("PROXY_DRAIN_TIMEOUT"), "5s");
+    assert_eq!(app.inject(&["--env=REDLEADER_PROXY_DRAIN_TIMEOUT=1m"]).setting("PROXY_DRAIN_TIMEOUT"), "1m");
+    assert_eq!(app.without("Service").inject(&[]).setting("PROXY_DRAIN_TIMEOUT"), &Value::Null);
+}
+
+#[test]
+fn an_older_image_gets_a_warning_and_the_checks_that_it_knows() {
+    let warning = "restarts a failed app in its used container";
+    for image in ["redleader:0.6.0", "registry.example:5000/redleader:v0.6", "redleader:0.6.0@sha256:0123"] {
+        let output = App::new().inject(&["--image", image]);
+        output.says(&format!("warning: the image {image} {warning}"));
+        let startup = json!({"httpGet": {"path": "/ready", "port": 8080}, "initialDelaySeconds": 60});
+        assert_eq!((output.check("PROXY_STARTUP_CHECK"), output.check("READINESS_CHECK")), (startup, Value::Null));
+        assert_eq!(output.setting("ON_EXIT"), "release");
+        assert_eq!(output.setting("PROXY_DRAIN_TIMEOUT"), &Value::Null);
+    }
+    for image in ["redleader:0.7.0", "redleader:0.60.0", "redleader:10.6.0", "redleader@sha256:0123", "redleader"] {
+        let summary = App::new().inject(&["--image", image]).summary;
+        assert!(!summary.contains(warning), "{summary}");
+    }
 }
 
 #[test]
@@ -96,7 +153,9 @@ fn without_a_service_the_pods_get_only_the_wrapper() {
     let output = App::new().without("Service").inject(&[]);
     assert_eq!((output.setting("PROXY"), output.added("Service")), (&Value::Null, &Value::Null));
     assert_eq!(output.container()["readinessProbe"], Value::Null);
-    assert_eq!(output.check("LIVENESS_CHECK")["httpGet"]["host"], "$(POD_PROBE_IP)");
+    for check in ["LIVENESS_CHECK", "READINESS_CHECK"] {
+        assert_eq!(output.check(check)["httpGet"]["host"], "$(POD_PROBE_IP)");
+    }
     assert_eq!(named(&output.container()["env"], "POD_PROBE_IP")["valueFrom"]["fieldRef"]["fieldPath"], "status.podIP");
 }
 

@@ -52,7 +52,8 @@ fn from_chart(more: &[&str]) -> App {
     let values = json!({
         "fullnameOverride": "wiki-ha", "image": {"repository": repository, "tag": tag}, "app": app,
         "stopTimeout": "30s",
-        "wrap": {"enabled": true, "onExit": "release", "stopTarget": "program"}, "proxy": {"enabled": true},
+        "wrap": {"enabled": true, "exitOnFailure": true, "onExit": "release", "stopTarget": "program"},
+        "proxy": {"enabled": true, "drainTimeout": "5s"},
     });
     let arguments = ["template", "wiki", "charts/redleader", "--no-hooks", "-f", "-"];
     App::parse(&tool("helm", &[&arguments[..], more].concat(), &values.to_string()))

@@ -8,33 +8,52 @@ use super::workload::Workload;
 
 /// The fields of a container that hold a probe.
 pub(super) const PROBES: [&str; 3] = ["startupProbe", "readinessProbe", "livenessProbe"];
+/// The environment variables of the checks, in the order of [`PROBES`].
+const CHECKS: [&str; 3] = ["REDLEADER_PROXY_STARTUP_CHECK", "REDLEADER_READINESS_CHECK", "REDLEADER_LIVENESS_CHECK"];
 /// The environment variable with the address that a check connects to without the proxy.
 pub(super) const HOST_VARIABLE: &str = "POD_PROBE_IP";
 
 /// The fields that decide how long an app may take to start.
 const START_TIMING: [&str; 3] = ["initialDelaySeconds", "periodSeconds", "failureThreshold"];
 
-/// Returns the settings with the startup check and the liveness check.
+/// Returns the setting for each of the app's probes.
 pub(super) fn checks(workload: &Workload<'_>, has_proxy: bool, report: &mut Report) -> Vec<(&'static str, String)> {
-    let app = workload.app;
-    let [startup, readiness, liveness] = PROBES.map(|field| Some(&app[field]).filter(|probe| !probe.is_null()));
+    let [startup, readiness, liveness] = probes(workload.app);
+    if readiness.is_some() && has_proxy {
+        report.note("requests wait for the readinessProbe after each start, and a later failure does not stop them");
+    }
+    settings([startup, readiness, liveness], workload.app, has_proxy)
+}
+
+/// Like [`checks`], for an image without the readiness check. Its startup check has to hold requests instead.
+pub(super) fn checks_of_older_image(
+    workload: &Workload<'_>,
+    has_proxy: bool,
+    report: &mut Report,
+) -> Vec<(&'static str, String)> {
+    let [startup, readiness, liveness] = probes(workload.app);
     let from_readiness = readiness.filter(|_| has_proxy).map(|probe| with_longer_start(probe, liveness));
     if readiness.is_some() && startup.is_none() && has_proxy {
         report.note("the readinessProbe is the startup check, and a later failure has no effect");
     } else if readiness.is_some() {
         report.note("the readinessProbe has no effect");
     }
-    let checks = [
-        ("REDLEADER_PROXY_STARTUP_CHECK", startup.cloned().or(from_readiness)),
-        ("REDLEADER_LIVENESS_CHECK", liveness.cloned()),
-    ];
+    settings([startup.or(from_readiness.as_ref()), None, liveness], workload.app, has_proxy)
+}
+
+fn probes(app: &Value) -> [Option<&Value>; 3] {
+    PROBES.map(|field| Some(&app[field]).filter(|probe| !probe.is_null()))
+}
+
+/// Pairs the probes, in the order of [`PROBES`], with their environment variables.
+fn settings(probes: [Option<&Value>; 3], app: &Value, has_proxy: bool) -> Vec<(&'static str, String)> {
     let host = format!(r#""host":"$({HOST_VARIABLE})""#);
-    let setting = |(variable, probe): (&'static str, Option<Value>)| {
-        let json = escape_references(&resolved(&probe?, app, has_proxy).to_string());
+    let setting = |(variable, probe): (&'static str, Option<&Value>)| {
+        let json = escape_references(&resolved(probe?, app, has_proxy).to_string());
         // Only the reference to the host is meant for the kubelet.
         Some((variable, json.replace(&escape_references(&host), &host)))
     };
-    checks.into_iter().filter_map(setting).collect()
+    CHECKS.into_iter().zip(probes).filter_map(setting).collect()
 }
 
 /// A readiness probe never makes the kubelet kill an app, so it must not shorten the time to start.

@@ -11,12 +11,13 @@ use super::probes::{self, HOST_VARIABLE};
 use super::report::Report;
 use super::workload::Workload;
 use crate::program::cli;
-use crate::program::config::{Config, Listen};
+use crate::program::config::{Config, InjectConfig, Listen};
 use redleader_core::timing::Short;
 
 const LEASE: &str = "REDLEADER_LEASE";
 const LOCK: &str = "REDLEADER_LOCK";
 const LISTEN: &str = "REDLEADER_LISTEN";
+const ON_EXIT: &str = "REDLEADER_ON_EXIT";
 const REDIS: &str = "REDLEADER_REDIS";
 const REDIS_FILE: &str = "REDLEADER_REDIS_FILE";
 const PROXY: &str = "REDLEADER_PROXY";
@@ -31,6 +32,9 @@ const SOME_NAME: &str = "name";
 /// The chart's grace: the time for a readiness probe, and for its result to reach every Kubernetes node.
 const GRACE: Duration = Duration::from_secs(3);
 
+/// The time for which open requests delay the app's stop signal, and with it all new requests. They continue afterwards.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Returns the port of a listen address that the user has set. The validation reports an invalid one.
 pub(super) fn listen_port(environment: &Environment) -> Option<u16> {
     environment.literal(LISTEN)?.trim().rsplit(':').next()?.parse().ok()
@@ -39,6 +43,7 @@ pub(super) fn listen_port(environment: &Environment) -> Option<u16> {
 /// Adds the settings that the user has not set. Returns the wrapper's configuration, or `None` if it is invalid.
 pub(super) fn complete(
     workload: &Workload<'_>,
+    inject: &InjectConfig,
     ports: &Ports,
     environment: &mut Environment,
     report: &mut Report,
@@ -56,12 +61,29 @@ pub(super) fn complete(
         environment.default(LEASE, &lease);
     }
     environment.default(LISTEN, &format!(":{}", ports.listen));
-    environment.default("REDLEADER_ON_EXIT", "release");
+    if !environment.has(ON_EXIT) {
+        environment.default("REDLEADER_EXIT_ON_FAILURE", "on");
+    }
+    // An older image ignores the setting above, and would otherwise exit without a handover.
+    environment.default(ON_EXIT, "release");
     for (variable, value) in stop_settings(workload, report) {
         environment.default(variable, &value);
     }
     add_proxy(ports, environment);
-    add_checks(workload, ports, environment, report);
+    if inject.has_older_image() {
+        // It gets no drain timeout, because it would cut the requests that are still open by then.
+        report.warn(format!(
+            "the image {} restarts a failed app in its used container, and has no readiness check: use version {}",
+            inject.image,
+            env!("CARGO_PKG_VERSION")
+        ));
+        add_checks(probes::checks_of_older_image(workload, ports.has_proxy(), report), environment, report);
+    } else {
+        if ports.has_proxy() {
+            environment.default("REDLEADER_PROXY_DRAIN_TIMEOUT", &Short(DRAIN_TIMEOUT).to_string());
+        }
+        add_checks(probes::checks(workload, ports.has_proxy(), report), environment, report);
+    }
 
     let mut config = validate(workload, environment, report)?;
     let timing = &config.target.timing;
@@ -106,9 +128,9 @@ fn add_proxy(ports: &Ports, environment: &mut Environment) {
     environment.default(PROXY, &routes.collect::<Vec<_>>().join(","));
 }
 
-fn add_checks(workload: &Workload<'_>, ports: &Ports, environment: &mut Environment, report: &mut Report) {
+fn add_checks(checks: Vec<(&str, String)>, environment: &mut Environment, report: &mut Report) {
     let host = format!(r#""$({HOST_VARIABLE})""#);
-    for (variable, check) in probes::checks(workload, ports.has_proxy(), report) {
+    for (variable, check) in checks {
         if environment.has(variable) {
             report.note(format!("{variable} replaces the container's probe"));
             continue;
@@ -158,7 +180,8 @@ fn validate(workload: &Workload<'_>, environment: &Environment, report: &mut Rep
 fn with_source(error: &str) -> String {
     let field = match error.split(':').next() {
         Some("REDLEADER_LIVENESS_CHECK") => "livenessProbe",
-        Some("REDLEADER_PROXY_STARTUP_CHECK") => "startupProbe or readinessProbe",
+        Some("REDLEADER_PROXY_STARTUP_CHECK") => "startupProbe",
+        Some("REDLEADER_READINESS_CHECK") => "readinessProbe",
         Some("REDLEADER_STOP_TIMEOUT") => "terminationGracePeriodSeconds",
         _ => return error.to_owned(),
     };
