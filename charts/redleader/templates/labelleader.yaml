@@ -3,14 +3,14 @@
 {{- /* The admission policy forbids the pods' own service account to give another pod the leader role. */}}
 {{- $isForbidden := and .Values.admissionPolicy.enabled (not .Values.serviceAccount.create) -}}
 {{- if and .Values.labelLeader.enabled $switchesToLabel (not $isForbidden) (include "redleader.asksForWorkload" .) }}
-{{- $errand := dict "context" . "name" (printf "%s-label" (include "redleader.fullname" .)) "hook" "pre-upgrade" "withoutRedis" true -}}
+{{- $hookPod := dict "context" . "name" (printf "%s-label" (include "redleader.fullname" .)) "hook" "pre-upgrade" "withoutRedis" true -}}
 {{- $selector := list -}}
 {{- range $key, $value := include "redleader.selectorLabels" . | fromYaml }}{{ $selector = append $selector (printf "%s=%s" $key $value) }}{{ end }}
-{{- include "redleader.errandAccess" (set $errand "rules" "- {apiGroups: [\"\"], resources: [pods], verbs: [list, patch]}") }}
+{{- include "redleader.hookAccess" (set $hookPod "rules" "- {apiGroups: [\"\"], resources: [pods], verbs: [list, patch]}") }}
 ---
 # The Service is about to select the leader by a label that pods in other modes lack. This Job labels the current leader, so
 # that it receives requests until the rollout replaces it. If rendered without cluster access, it may have nothing to do.
-{{ include "redleader.errandJob" (set $errand "seconds" 180) }}
+{{ include "redleader.hookJob" (set $hookPod "seconds" 180) }}
       containers:
         - name: redleader
           {{- include "redleader.imageLines" . | nindent 10 }}

@@ -46,7 +46,7 @@ spec:
         - podSelector:
             matchLabels: {{- include "redleader.selectorLabels" . | nindent 14 }}
         - podSelector:
-            matchLabels: {{- include "redleader.errandLabels" . | nindent 14 }}
+            matchLabels: {{- include "redleader.hookPodLabels" . | nindent 14 }}
         {{- with .Values.networkPolicy.nodesFrom }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

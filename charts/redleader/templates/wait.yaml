@@ -4,14 +4,14 @@
 Allow time for the pod to start: a Job that exceeds its deadline deletes the pod, and with it the error message.
 */ -}}
 {{- $seconds := div (include "redleader.milliseconds" .Values.wait.timeout | int64) 1000 | add 30 | max 120 -}}
-{{- $errand := dict "context" . "name" (printf "%s-wait" (include "redleader.fullname" .)) "hook" "post-install,post-upgrade" -}}
+{{- $hookPod := dict "context" . "name" (printf "%s-wait" (include "redleader.fullname" .)) "hook" "post-install,post-upgrade" -}}
 {{- if include "redleader.asksForWorkload" . }}
-{{- include "redleader.errandAccess" (set $errand "rules" (include "redleader.waitRules" .)) }}
+{{- include "redleader.hookAccess" (set $hookPod "rules" (include "redleader.waitRules" .)) }}
 ---
 {{- end }}
 # Waits until a replica of this revision leads and is Ready. If only the leader is Ready, `kubectl rollout status` and
 # `helm --wait` cannot be used, because they wait for all replicas.
-{{ include "redleader.errandJob" (set $errand "seconds" $seconds) }}
+{{ include "redleader.hookJob" (set $hookPod "seconds" $seconds) }}
       containers:
-        - {{ include "redleader.errandAtNodes" (dict "context" . "errand" $errand "name" "redleader" "args" (include "redleader.waitArguments" . | fromJsonArray)) | nindent 10 | trim }}
+        - {{ include "redleader.hookContainer" (dict "context" . "pod" $hookPod "name" "redleader" "args" (include "redleader.waitArguments" . | fromJsonArray)) | nindent 10 | trim }}
 {{- end }}

@@ -1,10 +1,11 @@
 {{/*
-One-off pods for hooks and `helm test`, called errands in the values. These templates take
+One-off pods for hooks and `helm test`, which the values `errands.*` configure. These templates take
   (dict "context" CONTEXT "name" NAME "hook" HOOK "rules" RULES)
 where RULES are the pod's RBAC rules as YAML. A pod without rules gets no service account of its own.
 */}}
 
-{{- define "redleader.errandLabels" -}}
+{{/* The component keeps its released name, which users' NetworkPolicies may select. */}}
+{{- define "redleader.hookPodLabels" -}}
 app.kubernetes.io/name: {{ include "redleader.labelValue" .Chart.Name | quote }}
 app.kubernetes.io/instance: {{ include "redleader.labelValue" .Release.Name | quote }}
 app.kubernetes.io/component: errand
@@ -14,19 +15,19 @@ app.kubernetes.io/component: errand
 {{- define "redleader.hookMetadata" -}}
 {{- $hook := dict "helm.sh/hook" .hook "helm.sh/hook-weight" (.weight | default "0") "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
 {{- if not .weight }}{{ $_ := set $hook "helm.sh/hook-output-log-policy" "hook-failed" }}{{ end -}}
-{{- $pod := ternary (include "redleader.errandMetadata" .context | fromYaml) dict (.isPod | default false) -}}
+{{- $pod := ternary (include "redleader.hookPodMetadata" .context | fromYaml) dict (.isPod | default false) -}}
 {{- $annotations := include "redleader.overlay" (list $pod.annotations $hook) | fromYaml -}}
 {{- include "redleader.metadata" (dict "context" .context "name" .name "labels" $pod.labels "annotations" $annotations) -}}
 {{- end -}}
 
-{{- define "redleader.errandMetadata" -}}
-{{- include "redleader.podMetadata" (dict "context" . "values" (.Values.errands | default dict) "labels" (include "redleader.errandLabels" . | fromYaml)) -}}
+{{- define "redleader.hookPodMetadata" -}}
+{{- include "redleader.podMetadata" (dict "context" . "values" (.Values.errands | default dict) "labels" (include "redleader.hookPodLabels" . | fromYaml)) -}}
 {{- end -}}
 
 {{/*
 Returns the ServiceAccount, Role and RoleBinding. They are hooks too, created before the pod and deleted with it.
 */}}
-{{- define "redleader.errandAccess" -}}
+{{- define "redleader.hookAccess" -}}
 {{- $hook := merge (dict "weight" "-5") (omit . "context") (dict "context" .context) -}}
 {{- if .context.Values.serviceAccount.create }}
 apiVersion: v1
@@ -35,15 +36,15 @@ metadata: {{- include "redleader.hookMetadata" $hook | nindent 2 }}
 automountServiceAccountToken: false
 ---
 {{- end }}
-{{- include "redleader.role" (dict "name" .name "account" (include "redleader.errandAccount" .) "rules" .rules "metadata" (include "redleader.hookMetadata" $hook) "context" .context) }}
+{{- include "redleader.role" (dict "name" .name "account" (include "redleader.hookAccount" .) "rules" .rules "metadata" (include "redleader.hookMetadata" $hook) "context" .context) }}
 {{- end -}}
 
-{{- define "redleader.errandAccount" -}}
+{{- define "redleader.hookAccount" -}}
 {{- ternary .name (include "redleader.serviceAccountName" .context) .context.Values.serviceAccount.create -}}
 {{- end -}}
 
 {{/* Returns a hook's Job without its containers. "seconds" is the Job's deadline. */}}
-{{- define "redleader.errandJob" -}}
+{{- define "redleader.hookJob" -}}
 apiVersion: batch/v1
 kind: Job
 metadata: {{- include "redleader.hookMetadata" . | nindent 2 }}
@@ -56,17 +57,17 @@ spec:
   # Keep a failed Job for a while, for debugging.
   ttlSecondsAfterFinished: 600
   template:
-    metadata: {{- include "redleader.errandMetadata" .context | nindent 6 }}
-    spec: {{- include "redleader.errandSpec" . | nindent 6 }}
+    metadata: {{- include "redleader.hookPodMetadata" .context | nindent 6 }}
+    spec: {{- include "redleader.hookPodSpec" . | nindent 6 }}
 {{- end -}}
 
 {{/* Returns the pod spec without containers. "withoutRedis" marks a pod that does not connect to the Redis nodes. */}}
-{{- define "redleader.errandSpec" -}}
+{{- define "redleader.hookPodSpec" -}}
 restartPolicy: Never
 {{- /* A pod without its own RBAC rules reads the Lease with the replicas' service account. */}}
 {{- $hasToken := or .rules .context.Values.lease.enabled }}
 {{- if $hasToken }}
-serviceAccountName: {{ ternary (include "redleader.serviceAccountName" .context) (include "redleader.errandAccount" .) (empty .rules) | quote }}
+serviceAccountName: {{ ternary (include "redleader.serviceAccountName" .context) (include "redleader.hookAccount" .) (empty .rules) | quote }}
 {{- end }}
 automountServiceAccountToken: false
 {{ include "redleader.podSettings" (dict "context" .context "values" .context.Values) }}
@@ -85,16 +86,16 @@ affinity:
 {{- end -}}
 
 {{/*
-Returns a container that connects to the backend: (dict "context" CONTEXT "errand" ERRAND "name" NAME "args" ARGUMENTS)
+Returns a container that connects to the backend: (dict "context" CONTEXT "pod" POD "name" NAME "args" ARGUMENTS)
 */}}
-{{- define "redleader.errandAtNodes" -}}
+{{- define "redleader.hookContainer" -}}
 name: {{ .name }}
 {{ include "redleader.imageLines" .context }}
 args: {{- toJson .args | nindent 2 }}
 {{- $namespace := dict "name" "POD_NAMESPACE" "value" .context.Release.Namespace }}
 env: {{- include "redleader.mergedEnv" (list (list $namespace) (include "redleader.nodesEnv" .context | fromYamlArray) .context.Values.extraEnv) | trim | nindent 2 }}
 {{- $mounts := include "redleader.nodesMounts" .context -}}
-{{- if or .errand.rules .context.Values.lease.enabled }}{{ $mounts = printf "%s\n%s" $mounts (include "redleader.tokenMount" .context) }}{{ end -}}
+{{- if or .pod.rules .context.Values.lease.enabled }}{{ $mounts = printf "%s\n%s" $mounts (include "redleader.tokenMount" .context) }}{{ end -}}
 {{- with trim $mounts }}
 volumeMounts: {{- . | nindent 2 }}
 {{- end }}
