@@ -22,6 +22,7 @@ ingress: {enabled: false, className: "", annotations: {}, hosts: [], tls: [], ba
 httpRoute: {enabled: false, annotations: {}, parentRefs: [], hostnames: [], rules: [], backend: ""}
 wrap:
   enabled: false
+  exitOnFailure: false
   onExit: ""
   onLost: ""
   stopSignal: ""

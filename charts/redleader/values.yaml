@@ -32,7 +32,7 @@ app:
   # The app's startup probe. With `wrap.enabled` it is the leader's startup check, unless `proxy.startupCheck` is set.
   startupProbe: {}
   # The app's readiness probe. A pod receives requests only if both the app and redleader are ready. With
-  # `wrap.enabled` it only serves as the proxy's startup check, if there is no other.
+  # `wrap.enabled` it is the leader's readiness check instead, for which the proxy holds requests after each start.
   readinessProbe: {}
   # The app's liveness probe. With `wrap.enabled` the leader runs it, and stops the app and hands over if it fails.
   livenessProbe: {}
@@ -85,8 +85,8 @@ proxy:
   protocol: http
   # Maximum number of connections that each replica's proxy accepts. Defaults to 10000.
   maxConnections: null
-  # Time for which a handover waits for requests in flight. The app gets its whole `stopTimeout` afterwards. Defaults to
-  # `stopTimeout`.
+  # Time for which a handover waits for requests in flight. The app gets its whole `stopTimeout` afterwards, and with
+  # `wrap.enabled` its open requests continue meanwhile. Defaults to `stopTimeout`.
   drainTimeout: ""
   # Hold requests after each election and each restart of the app until this check passes: a path on the first proxied
   # port, such as `/healthz`, any form of `appReady.check`, or a Kubernetes probe as JSON. A leader steps down if it does
@@ -155,7 +155,10 @@ wrap:
   # Run `app.command` under `redleader run --`, so that it runs only on the leader. Use this for workers that serve no
   # requests, since readiness does not stop them.
   enabled: false
-  # Action when the command exits: `exit`, `restart` or `release`. Defaults to `exit`.
+  # Hand over and end the container after any exit of the command, or a failed startup or liveness probe. The kubelet then
+  # starts a fresh container, counts the restart and keeps the previous log. Recommended for servers.
+  exitOnFailure: false
+  # Action when the command exits: `exit`, `restart` or `release`. Defaults to `exit`. `wrap.exitOnFailure` overrides it.
   onExit: ""
   # Action when leadership is lost: `stop`, `signal=SIG` or `exit`. Defaults to `stop`.
   onLost: ""

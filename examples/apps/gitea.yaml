@@ -19,8 +19,8 @@ app:
     - {name: data, mountPath: /var/lib/gitea}
 wrap:
   enabled: true
-  # After a crash of the app, the proxy keeps running, and forwards to the next leader.
-  onExit: release
+  # After a crash or a hang of the app, the pod hands over, and the kubelet starts a fresh container.
+  exitOnFailure: true
   # Only the app's first process gets SIGTERM, as under the kubelet.
   stopTarget: program
 proxy:

@@ -10,6 +10,9 @@ use crate::compatibility::{MAIN, OWN, helm};
 use test_support::TempDir;
 
 const LIVENESS: &str = "REDLEADER_LIVENESS_CHECK";
+const READINESS: &str = "REDLEADER_READINESS_CHECK";
+const EXIT_ON_FAILURE: &str = "REDLEADER_EXIT_ON_FAILURE";
+const FORWARDED_FOR: &str = "REDLEADER_PROXY_FORWARDED_FOR";
 const STARTUP: &str = "REDLEADER_PROXY_STARTUP_CHECK";
 
 /// Returns the manifest and notes of a wrapped app with these further values, or Helm's error.
@@ -30,6 +33,15 @@ fn render(chart: &str, more: &[&Value]) -> Result<String, String> {
 
 fn proxy() -> Value {
     json!({"proxy": {"enabled": true}})
+}
+
+/// Returns the values for an image without the readiness check.
+fn older_image() -> Value {
+    json!({"image": {"tag": "0.6.0"}})
+}
+
+fn env(name: &str, value: &str) -> Value {
+    json!({"extraEnv": [{"name": name, "value": value}]})
 }
 
 /// Returns the value of an environment variable, parsed if it is JSON, or null if it is not set.
@@ -84,7 +96,52 @@ fn a_command_is_expanded_once_as_the_kubelet_does() {
 
 #[test]
 #[ignore = "needs Helm"]
-fn a_readiness_probe_never_shortens_the_start_budget() {
+fn each_probe_becomes_its_own_check() {
+    let readiness = json!({"httpGet": {"port": 1}});
+    let startup = json!({"tcpSocket": {"port": 2}, "terminationGracePeriodSeconds": 3});
+    let liveness = json!({"tcpSocket": {"port": 3}, "terminationGracePeriodSeconds": 2});
+    let only_readiness = json!({"app": {"readinessProbe": readiness}});
+    let others = json!({"app": {"startupProbe": startup, "livenessProbe": liveness}});
+    for chart in [MAIN, OWN] {
+        let checks = |values: &[&Value]| {
+            let output = render(chart, values).unwrap();
+            assert!(!output.contains("has no effect"), "{output}");
+            json!([STARTUP, READINESS, LIVENESS].map(|name| variable(&output, name)))
+        };
+        assert_eq!(checks(&[&only_readiness, &others, &proxy()]), json!([startup, readiness, liveness]));
+        assert_eq!(checks(&[&only_readiness, &proxy()]), json!([null, readiness, null]));
+        assert_eq!(checks(&[&only_readiness])[1]["httpGet"]["host"], "$(POD_PROBE_IP)");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn an_older_image_gets_the_readiness_probe_as_its_startup_check() {
+    let probe = json!({"tcpSocket": {"port": 1}});
+    let values = json!({"app": {"readinessProbe": probe}});
+    let digest = format!("sha256:{}", "0".repeat(64));
+    for image in
+        [json!({"tag": "v0.6.0"}), json!({"tag": format!("0.6.0@{digest}")}), json!({"tag": "0.6", "digest": digest})]
+    {
+        let output = render(MAIN, &[&values, &proxy(), &json!({"image": image})]).unwrap();
+        assert_eq!((variable(&output, STARTUP), variable(&output, READINESS)), (probe.clone(), Value::Null), "{image}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_wrapper_exits_on_a_failure_only_if_asked_to() {
+    for chart in [MAIN, OWN] {
+        for (value, expected) in [(Value::Null, Value::Null), (json!("off"), Value::Null), (json!(true), json!("on"))] {
+            let output = render(chart, &[&json!({"wrap": {"exitOnFailure": value}})]).unwrap();
+            assert_eq!(variable(&output, EXIT_ON_FAILURE), expected, "{chart}: {value}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn a_readiness_probe_never_shortens_the_start_budget_of_an_older_image() {
     let handler = json!({"port": 1});
     let readiness = json!({"tcpSocket": handler, "periodSeconds": 20, "timeoutSeconds": 4});
     for (delay, expected) in
@@ -92,7 +149,7 @@ fn a_readiness_probe_never_shortens_the_start_budget() {
     {
         let liveness = json!({"tcpSocket": {"port": 2}, "initialDelaySeconds": delay, "timeoutSeconds": 9});
         let values = json!({"app": {"readinessProbe": readiness, "livenessProbe": liveness}});
-        assert_eq!(variable(&render(MAIN, &[&values, &proxy()]).unwrap(), STARTUP), expected);
+        assert_eq!(variable(&render(MAIN, &[&values, &proxy(), &older_image()]).unwrap(), STARTUP), expected);
     }
 }
 
@@ -103,10 +160,14 @@ fn the_notes_name_each_probe_that_has_no_effect() {
     let startup = json!({"app": {"startupProbe": {"tcpSocket": {"port": 2}}}});
     let check = json!({"proxy": {"startupCheck": "/ready"}});
     let own = json!({"extraEnv": [{"name": STARTUP, "value": r#"{"tcpSocket": {"port": 3}}"#}]});
+    let old = older_image();
     for (values, port, note) in [
-        (&[&readiness][..], None, "app.readinessProbe has no effect with wrap.enabled and without proxy.enabled"),
-        (&[&readiness, &proxy()], Some(1), "a later failure has no effect"),
-        (&[&readiness, &startup, &proxy()], Some(2), "app.readinessProbe has no effect, because app.startupProbe"),
+        (&[&readiness][..], None, "app.readinessProbe holds no requests with wrap.enabled and without proxy.enabled"),
+        (&[&readiness, &proxy()], None, "a later failure does not stop them"),
+        (&[&readiness, &env(READINESS, "file:/a")], None, "app.readinessProbe has no effect, because the environment"),
+        (&[&old, &readiness], None, "app.readinessProbe has no effect with wrap.enabled and without proxy.enabled"),
+        (&[&old, &readiness, &proxy()], Some(1), "a later failure has no effect"),
+        (&[&old, &readiness, &startup, &proxy()], Some(2), "has no effect, because app.startupProbe"),
         (&[&startup, &check, &proxy()], None, "app.startupProbe has no effect, because proxy.startupCheck"),
         (&[&startup, &own], Some(3), "app.startupProbe has no effect, because the environment variable"),
     ] {
@@ -141,7 +202,7 @@ fn checks_that_cannot_work_are_rejected() {
     let old = json!({"image": {"tag": "0.5.0"}});
     let sidecar = json!({"wrap": {"enabled": false}});
     let target = |target: &str| json!({"wrap": {"stopTarget": target}});
-    let env = |name: &str, value: &str| json!({"extraEnv": [{"name": name, "value": value}]});
+    let exits = json!({"wrap": {"exitOnFailure": true}});
     let check = |text: &str| json!({"proxy": {"enabled": true, "startupCheck": text}});
     let probe = json!({"app": {"livenessProbe": {"tcpSocket": {"port": 1}}}});
     for (values, expected) in [
@@ -150,6 +211,17 @@ fn checks_that_cannot_work_are_rejected() {
         (&[&old, &check(r#"{"tcpSocket": {"port": 1}}"#)], "proxy.startupCheck as JSON needs redleader 0.6.0"),
         (&[&old, &env(LIVENESS, "file:/a")], "REDLEADER_LIVENESS_CHECK needs redleader 0.6.0"),
         (&[&old, &env(STARTUP, "file:/a")], "without proxy.enabled needs redleader 0.6.0"),
+        (&[&older_image(), &exits], "wrap.exitOnFailure needs redleader 0.7.0"),
+        (&[&older_image(), &env(EXIT_ON_FAILURE, "on")], "REDLEADER_EXIT_ON_FAILURE needs redleader 0.7.0"),
+        (&[&older_image(), &env(READINESS, "file:/a")], "REDLEADER_READINESS_CHECK needs redleader 0.7.0"),
+        (&[&older_image(), &proxy(), &env(FORWARDED_FOR, "keep")], "FORWARDED_FOR needs redleader 0.7.0"),
+        (&[&sidecar, &exits], "wrap.exitOnFailure is about a command that redleader runs"),
+        (&[&sidecar, &env(EXIT_ON_FAILURE, "on")], "it needs wrap.enabled"),
+        (&[&sidecar, &env(READINESS, "file:/a")], "with a sidecar, use app.readinessProbe"),
+        (&[&env(EXIT_ON_FAILURE, "always")], "must be true or false"),
+        (&[&env(READINESS, "ready")], "must be a path such as /healthz"),
+        (&[&env(FORWARDED_FOR, "keep")], "it needs proxy.enabled"),
+        (&[&proxy(), &env(FORWARDED_FOR, "on")], "must be one of append, keep"),
         (&[&sidecar, &target("all")], "it needs wrap.enabled"),
         (&[&sidecar, &env(LIVENESS, "file:/a")], "it needs wrap.enabled"),
         (&[&sidecar, &check(r#"{"exec": {"command": ["a"]}}"#)], "cannot be an exec probe in a sidecar"),
@@ -160,6 +232,8 @@ fn checks_that_cannot_work_are_rejected() {
         assert!(err.contains(expected), "{expected}: {err}");
     }
     render(OWN, &[&old, &target("program"), &check("/ready")]).unwrap();
+    render(OWN, &[&sidecar, &proxy(), &env(FORWARDED_FOR, "keep")]).unwrap();
+    render(OWN, &[&sidecar, &env(EXIT_ON_FAILURE, "off")]).unwrap();
 }
 
 #[test]
@@ -172,6 +246,7 @@ fn each_recipe_has_a_liveness_check_and_stops_like_a_pod() {
         let output = helm().args(["template", "r", MAIN, "-f"]).arg(&recipe).output().unwrap();
         let manifest = String::from_utf8_lossy(&output.stdout);
         assert_eq!(variable(&manifest, "REDLEADER_STOP_TARGET"), "program", "{}: {output:?}", recipe.display());
+        assert_eq!(variable(&manifest, EXIT_ON_FAILURE), "on", "{}", recipe.display());
         assert!(variable(&manifest, LIVENESS)["httpGet"]["port"].is_u64(), "{}", recipe.display());
     }
 }

@@ -46,7 +46,7 @@
 {{- end -}}
 {{- include "redleader.checkWrapped" . -}}
 {{- else -}}
-{{- range $key := list "onLost" "stopSignal" "stopTarget" "onElected" "onSteppedDown" "hookTimeout" -}}
+{{- range $key := list "exitOnFailure" "onLost" "stopSignal" "stopTarget" "onElected" "onSteppedDown" "hookTimeout" -}}
 {{- if get $.Values.wrap $key -}}
 {{- fail (printf "wrap.%s is about a command that redleader runs: it needs wrap.enabled" $key) -}}
 {{- end -}}
@@ -127,6 +127,8 @@ produce. `?` stands for a value that is only known in the pod.
   "preferZones (REDLEADER_PREFER_ZONE) has more than 16 zones: list only the best ones" (gt (get $env "PREFER_ZONE" | splitList "," | len) 16)
   "REDLEADER_REDIS_PASSWORD is empty, or there is a file with the password too: leave it out, and use redis.existingSecret" (and (hasKey $env "REDIS_PASSWORD") (or $env.REDIS_PASSWORD_FILE (not $env.REDIS_PASSWORD)))
   "REDLEADER_WAIT_AT_MOST and REDLEADER_KEEP_FOR are about a command that redleader runs: they need wrap.enabled" (and (or $env.WAIT_AT_MOST $env.KEEP_FOR) (not .Values.wrap.enabled))
+  "REDLEADER_EXIT_ON_FAILURE is about a command that redleader runs: it needs wrap.enabled" (and (eq (get $env "EXIT_ON_FAILURE") "true") (not .Values.wrap.enabled))
+  "REDLEADER_PROXY_FORWARDED_FOR is about the proxy: it needs proxy.enabled" (and $env.PROXY_FORWARDED_FOR (not .Values.proxy.enabled))
   "REDLEADER_PROXY_DRAIN_TIMEOUT is about the proxy: it needs proxy.enabled" (and $env.PROXY_DRAIN_TIMEOUT (not .Values.proxy.enabled))
   "REDLEADER_KEEP_FOR needs wrap.onExit to be exit: leave one out" (and $env.KEEP_FOR (has $env.ON_EXIT (list "restart" "release")))
   "REDLEADER_LISTEN is not where the probes come to: set the value listen instead" (and (not (get (.Values.settings | default dict) "REDLEADER_LISTEN")) (not (regexMatch (printf "[?]|:%s$" (include "redleader.port" .)) $env.LISTEN))) -}}

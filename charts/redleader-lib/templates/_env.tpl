@@ -38,7 +38,7 @@ duplicate names. (list VARIABLES…)
 {{- range $variable, $value := dict "RENEW_EVERY" .Values.renewEvery "GRACE" (include "redleader.grace" .) "HANDOVER_DELAY" (include "redleader.handoverDelay" .)
   "STOP_TIMEOUT" .Values.stopTimeout "MAX_FAILED_EXTENDS" .Values.maxFailedExtends "LISTEN" (include "redleader.listen" .) "LOG_LEVEL" .Values.logLevel
   "APP_DETECT" .RedleaderDetect "APP_READY" $app.check "APP_READY_EVERY" $app.every "APP_READY_FAILURES" $app.failures "APP_GRACE" $app.grace "LEADERSHIP_FILE" .Values.leadershipFile
-  "ON_EXIT" $wrap.onExit "ON_LOST" $wrap.onLost "STOP_SIGNAL" $wrap.stopSignal "STOP_TARGET" $wrap.stopTarget "ON_ELECTED" $wrap.onElected "ON_STEPPED_DOWN" $wrap.onSteppedDown "HOOK_TIMEOUT" $wrap.hookTimeout }}
+  "EXIT_ON_FAILURE" (and $wrap.exitOnFailure "on") "ON_EXIT" $wrap.onExit "ON_LOST" $wrap.onLost "STOP_SIGNAL" $wrap.stopSignal "STOP_TARGET" $wrap.stopTarget "ON_ELECTED" $wrap.onElected "ON_STEPPED_DOWN" $wrap.onSteppedDown "HOOK_TIMEOUT" $wrap.hookTimeout }}
 {{- if $value }}
 - name: REDLEADER_{{ $variable }}
   value: {{ $value | quote }}

@@ -40,3 +40,11 @@ Applies the registry and digest from the values to an image: (dict "context" CON
 {{- define "redleader.isBefore06" -}}
 {{- if and (not .Values.image.digest) (regexMatch `^v?0\.[1-5]([.-][^@]*)?$` (toString .Values.image.tag)) }}true{{ end -}}
 {{- end -}}
+
+{{/*
+True if the image lacks the readiness check and `--exit-on-failure`. A digest makes no difference here, because it
+usually pins the same version, whose checks must stay as they were.
+*/}}
+{{- define "redleader.isBefore07" -}}
+{{- if regexMatch `^v?0\.[1-6]([.@-].*)?$` (toString .Values.image.tag) }}true{{ end -}}
+{{- end -}}

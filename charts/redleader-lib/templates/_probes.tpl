@@ -1,14 +1,17 @@
 {{/*
 The probes of a wrapped app. The kubelet cannot run them, because a standby has no running app. The leader's wrapper
-therefore gets them as its liveness check and startup check.
+therefore gets them as its startup check, readiness check and liveness check.
 */}}
 
-{{/* Returns the key of the probe that becomes the startup check, if any. */}}
+{{/*
+Returns the key of the probe that becomes the startup check, if any. An image without the readiness check needs its
+startup check to hold requests.
+*/}}
 {{- define "redleader.startupProbeKey" -}}
 {{- if and .Values.proxy.enabled .Values.proxy.startupCheck -}}
 {{- else if .Values.app.startupProbe -}}
 startupProbe
-{{- else if and .Values.proxy.enabled .Values.app.readinessProbe -}}
+{{- else if and .Values.proxy.enabled .Values.app.readinessProbe (include "redleader.isBefore07" .) -}}
 readinessProbe
 {{- end -}}
 {{- end -}}
@@ -19,6 +22,9 @@ readinessProbe
 {{- if .Values.wrap.enabled -}}
 {{- if .Values.app.livenessProbe -}}
 {{- $_ := set $checks "LIVENESS_CHECK" (include "redleader.wrappedProbe" (dict "context" . "key" "livenessProbe") | fromJson) -}}
+{{- end -}}
+{{- if and .Values.app.readinessProbe (not (include "redleader.isBefore07" .)) -}}
+{{- $_ := set $checks "READINESS_CHECK" (include "redleader.wrappedProbe" (dict "context" . "key" "readinessProbe") | fromJson) -}}
 {{- end -}}
 {{- with $key := include "redleader.startupProbeKey" . -}}
 {{- $startup := include "redleader.wrappedProbe" (dict "context" $ "key" $key) | fromJson -}}
@@ -152,7 +158,7 @@ of the ports that it may name. (dict "name" NAME "probe" PROBE "ports" PORTS)
 {{- range $handler.httpHeaders }}{{ $_ := include "redleader.knownFields" (dict "name" (print $.name ".httpHeaders[]") "map" . "fields" (list "name" "value")) }}{{ end -}}
 {{- end -}}
 
-{{/* Rejects the probes and stop target of a wrapped app if they are invalid, or if the image is too old for them. */}}
+{{/* Rejects the probes and settings of a wrapped app if they are invalid, or if the image is too old for them. */}}
 {{- define "redleader.checkWrapped" -}}
 {{- $needs06 := ternary (list "wrap.stopTarget auto") list (eq (toString .Values.wrap.stopTarget) "auto") -}}
 {{- range $key := list "livenessProbe" "startupProbe" "readinessProbe" -}}
@@ -163,6 +169,8 @@ of the ports that it may name. (dict "name" NAME "probe" PROBE "ports" PORTS)
 {{- end -}}
 {{- if and $needs06 (include "redleader.isBefore06" .) -}}
 {{- fail (printf "%s needs redleader 0.6.0 or newer, and image.tag is %s: remove the tag or the value" (first $needs06) .Values.image.tag) -}}
+{{- else if and .Values.wrap.exitOnFailure (include "redleader.isBefore07" .) -}}
+{{- fail (printf "wrap.exitOnFailure needs redleader 0.7.0 or newer, and image.tag is %s: remove the tag, or use wrap.onExit instead" .Values.image.tag) -}}
 {{- else if and .Values.wrap.stopTarget (include "redleader.isBefore04" .) -}}
 {{- fail (printf "wrap.stopTarget needs redleader 0.4.0 or newer, and image.tag is %s: remove the tag or the value" .Values.image.tag) -}}
 {{- end -}}
@@ -176,11 +184,16 @@ Rejects checks that the binary would reject or ignore, whichever value sets them
 {{- $values := .context.Values -}}{{- $isOld := include "redleader.isBefore06" .context -}}
 {{- $tooOld := printf "needs redleader 0.6.0 or newer, and image.tag is %v: remove the tag or the value" $values.image.tag -}}
 {{- if and $isOld (eq (get .env "STOP_TARGET") "auto") }}{{ fail (print "REDLEADER_STOP_TARGET auto " $tooOld) }}{{ end -}}
-{{- range $variable, $check := pick .env "LIVENESS_CHECK" "PROXY_STARTUP_CHECK" -}}
-{{- $isLiveness := eq $variable "LIVENESS_CHECK" -}}{{- $isJson := hasPrefix "{" $check -}}
-{{- $name := ternary "proxy.startupCheck" (print "REDLEADER_" $variable) (and (not $isLiveness) (eq $check (toString $values.proxy.startupCheck))) -}}
-{{- if and $isLiveness (not $values.wrap.enabled) -}}
-{{- fail (printf "%s is about a command that redleader runs: it needs wrap.enabled; with a sidecar, use app.livenessProbe" $name) -}}
+{{- range $variable := ternary (list "EXIT_ON_FAILURE" "READINESS_CHECK" "PROXY_FORWARDED_FOR") list (include "redleader.isBefore07" .context | eq "true") -}}
+{{- if not (has (get $.env $variable) (list "" "false")) -}}
+{{- fail (printf "REDLEADER_%s needs redleader 0.7.0 or newer, and image.tag is %v: remove the tag or the value" $variable $values.image.tag) -}}
+{{- end -}}
+{{- end -}}
+{{- range $variable, $check := pick .env "LIVENESS_CHECK" "READINESS_CHECK" "PROXY_STARTUP_CHECK" -}}
+{{- $isLiveness := eq $variable "LIVENESS_CHECK" -}}{{- $isStartup := eq $variable "PROXY_STARTUP_CHECK" -}}{{- $isJson := hasPrefix "{" $check -}}
+{{- $name := ternary "proxy.startupCheck" (print "REDLEADER_" $variable) (and $isStartup (eq $check (toString $values.proxy.startupCheck))) -}}
+{{- if not (or $isStartup $values.wrap.enabled) -}}
+{{- fail (printf "%s is about a command that redleader runs: it needs wrap.enabled; with a sidecar, use app.%s" $name (ternary "livenessProbe" "readinessProbe" $isLiveness)) -}}
 {{- else if not (or $values.wrap.enabled $values.proxy.enabled) -}}
 {{- fail (printf "%s has no effect in a sidecar without the proxy: it needs proxy.enabled or wrap.enabled" $name) -}}
 {{- else if and $isOld (or $isLiveness $isJson (not $values.proxy.enabled)) -}}
@@ -202,27 +215,34 @@ Rejects checks that the binary would reject or ignore, whichever value sets them
 {{- define "redleader.probeNotes" -}}{{- include "redleader.values" . -}}
 {{- $notes := list -}}{{- $overridden := list -}}
 {{- range concat (.Values.extraEnv | default list) (.Values.app.env | default list) }}{{ $overridden = append $overridden .name }}{{ end -}}
-{{- $startupKey := include "redleader.startupProbeKey" . -}}
+{{- $startupKey := include "redleader.startupProbeKey" . -}}{{- $isOld := include "redleader.isBefore07" . -}}
+{{- $variables := dict "livenessProbe" "LIVENESS_CHECK" "startupProbe" "PROXY_STARTUP_CHECK" "readinessProbe" (ternary "READINESS_CHECK" "PROXY_STARTUP_CHECK" (empty $isOld)) -}}
 {{- range $key, $probe := ternary (pick .Values.app "livenessProbe" "startupProbe" "readinessProbe") dict .Values.wrap.enabled -}}
-{{- $variable := ternary "REDLEADER_LIVENESS_CHECK" "REDLEADER_PROXY_STARTUP_CHECK" (eq $key "livenessProbe") -}}
+{{- $variable := print "REDLEADER_" (get $variables $key) -}}
+{{- $isStartup := eq $variable "REDLEADER_PROXY_STARTUP_CHECK" -}}{{- $isReadiness := eq $key "readinessProbe" -}}
 {{- if not $probe -}}
-{{- else if and (eq $key "readinessProbe") (not $.Values.proxy.enabled) -}}
+{{- else if and $isReadiness $isOld (not $.Values.proxy.enabled) -}}
 {{- $notes = append $notes "app.readinessProbe has no effect with wrap.enabled and without proxy.enabled: the leader gets requests while its app starts." -}}
 {{- else if has $variable $overridden -}}
 {{- $notes = append $notes (printf "app.%s has no effect, because the environment variable %s replaces it." $key $variable) -}}
-{{- else if and (ne $key "livenessProbe") (not $startupKey) -}}
+{{- else if and $isStartup (not $startupKey) -}}
 {{- $notes = append $notes (printf "app.%s has no effect, because proxy.startupCheck is the startup check. If the app starts slowly, raise appReady.grace." $key) -}}
-{{- else if not (has $key (list "livenessProbe" $startupKey)) -}}
+{{- else if and $isStartup (ne $key $startupKey) -}}
 {{- $notes = append $notes "app.readinessProbe has no effect, because app.startupProbe is the startup check." -}}
 {{- else -}}
-{{- if eq $key "readinessProbe" -}}
+{{- if not $isReadiness -}}
+{{- else if $isStartup -}}
 {{- $notes = append $notes "app.readinessProbe is the startup check: a leader steps down if it does not pass in time, and a later failure has no effect." -}}
+{{- else if $.Values.proxy.enabled -}}
+{{- $notes = append $notes "Requests wait for app.readinessProbe after each start of the app, and a later failure does not stop them." -}}
+{{- else -}}
+{{- $notes = append $notes "app.readinessProbe holds no requests with wrap.enabled and without proxy.enabled: the leader gets them while its app starts." -}}
 {{- end -}}
 {{- if $probe.grpc -}}
 {{- $notes = append $notes (printf "app.%s.grpc only checks that the port accepts connections. To check the service, use exec with grpc_health_probe." $key) -}}
 {{- end -}}
 {{- if gt (int64 $probe.successThreshold) 1 }}{{ $notes = append $notes (printf "app.%s.successThreshold has no effect: one success is enough." $key) }}{{ end -}}
-{{- if $probe.terminationGracePeriodSeconds }}{{ $notes = append $notes (printf "app.%s.terminationGracePeriodSeconds has no effect: stopTimeout applies." $key) }}{{ end -}}
+{{- if and $probe.terminationGracePeriodSeconds (or $isOld $isReadiness) }}{{ $notes = append $notes (printf "app.%s.terminationGracePeriodSeconds has no effect: stopTimeout applies." $key) }}{{ end -}}
 {{- end -}}
 {{- end -}}
 {{- join "\n" $notes -}}

@@ -35,7 +35,7 @@ Unless the rule is `literal`, text with a placeholder is checked only against `n
 {{- $signals := "TERM, INT, QUIT, HUP, USR1, USR2, WINCH, PWR, KILL" -}}
 {{- $signalWords := printf "%s, SIG%s" $signals (replace ", " ", SIG" $signals) -}}
 {{- $blank := `[\pZ\p{Cf}]` -}}
-defaults: {global: {}, openshift: false, image: {repository: redleader}, app: {image: ""}, wrap: {enabled: false}, appReady: {detect: true},
+defaults: {global: {}, openshift: false, image: {repository: redleader}, app: {image: ""}, wrap: {enabled: false, exitOnFailure: false}, appReady: {detect: true},
   proxy: {enabled: false, protocol: http}, replicasService: {type: ClusterIP}, ingress: {enabled: false}, httpRoute: {enabled: false},
   redis: {existingSecretKey: password, tls: {enabled: false}}, nodes: {count: 3}, lease: {enabled: false}, publish: {}, pdb: {}, rbac: {create: true},
   serviceAccount: {create: true}, clockMargin: 10%, stopTimeout: 10s, listen: ":9797", logLevel: info}
@@ -64,9 +64,9 @@ rules:
 - {map: true, needs: [name], values: ["extraEnv[]", "app.env[]", "httpRoute.parentRefs[]"]}
 - {form: label, values: [commonLabels.*, serviceAccount.labels.*, replicasService.labels.*]}
 - form: switch
-  values: [openshift, wrap.enabled, proxy.enabled, appReady.detect, app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, lease.enabled, pdb.enabled,
+  values: [openshift, wrap.enabled, wrap.exitOnFailure, proxy.enabled, appReady.detect, app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, lease.enabled, pdb.enabled,
     publish.label, publish.condition, publish.events, publish.deletionCost, rbac.create, serviceAccount.create, allReplicasStopped, ingress.enabled, httpRoute.enabled]
-  variables: [ALLOW_UNSEEN_FAILOVER, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
+  variables: [ALLOW_UNSEEN_FAILOVER, EXIT_ON_FAILURE, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
 - form: notSwitch
   values: [lease.name, publish.lease, redis.username, redis.existingSecret, redis.tls.existingSecret, nodes.existingSecret, global.imageRegistry, image.repository, ingress.className]
   variables: [LEASE, KUBE_LEASE, LEADERSHIP_FILE, REDIS_FILE, REDIS_USERNAME, REDIS_PASSWORD_FILE, REDIS_CA_FILE, REDIS_CERT_FILE, REDIS_KEY_FILE]
@@ -110,7 +110,7 @@ rules:
 - {variables: [APP_DETECT], never: '^[01]$', must: 'not be 0 or 1, which could mean a port: write on or off, or "1," for port 1'}
 - {variables: [APP_DETECT], pattern: '(?i)on|off|true|false|yes|no||{{ $port }}( *, *{{ $port }})*,?', must: 'be on, off, or ports such as 8080,8443'}
 - {values: [appReady.check], variables: [APP_READY], never: '{{ $shellPath }}', pattern: '{{ $check }}', must: 'be http://HOST:PORT/PATH, file:PATH with a full path, or exec:COMMAND'}
-- {values: [proxy.startupCheck], variables: [PROXY_STARTUP_CHECK, LIVENESS_CHECK], never: '{{ $shellPath }}', pattern: '/([^\p{Cc} ]| +[^\p{Cc} #])*|\{.*\}|{{ $check }}', must: 'be a path such as /healthz, http://HOST:PORT/PATH, file:PATH with a full path, exec:COMMAND, or a Kubernetes Probe as JSON in quotes'}
+- {values: [proxy.startupCheck], variables: [PROXY_STARTUP_CHECK, READINESS_CHECK, LIVENESS_CHECK], never: '{{ $shellPath }}', pattern: '/([^\p{Cc} ]| +[^\p{Cc} #])*|\{.*\}|{{ $check }}', must: 'be a path such as /healthz, http://HOST:PORT/PATH, file:PATH with a full path, exec:COMMAND, or a Kubernetes Probe as JSON in quotes'}
 - {values: [wrap.onElected, wrap.onSteppedDown], variables: [ON_ELECTED, ON_STEPPED_DOWN], literal: true, references: true, pattern: '{{ $command }}', never: '^#[^\n]*$', must: be a command in which each quote is closed}
 - {values: [leadershipFile], pattern: '(/[^/:\p{Cc}]+){2,}', never: '\s#|/\.\.?(/|$)|^/redleader/', must: 'be a file in a directory of its own, such as /run/leadership/leader.json'}
 - {variables: [LEADERSHIP_FILE, REDIS_FILE, REDIS_PASSWORD_FILE, REDIS_CA_FILE, REDIS_CERT_FILE, REDIS_KEY_FILE, KUBECONFIG], never: '^$|^["''~\p{Pi}]|^-----|://|\$[A-Za-z_{].*/|\s#|\n|[/.]$', must: 'be the path of a file, without ~ or $NAME, which only a shell replaces'}
@@ -125,6 +125,7 @@ rules:
 - {values: [strategy.type], oneOf: [Recreate, RollingUpdate]}
 - {values: ["app.ports[].protocol"], oneOf: [TCP, UDP, SCTP]}
 - {values: [proxy.protocol], oneOf: [http, tcp]}
+- {variables: [PROXY_FORWARDED_FOR], oneOf: [append, keep]}
 - {values: ["app.ports[].proxy"], oneOf: [http, tcp, none]}
 - {values: [replicasService.type], oneOf: [ClusterIP, NodePort, LoadBalancer]}
 - {values: [ingress.backend, httpRoute.backend], oneOf: [replicas, leader]}
