@@ -1,9 +1,14 @@
 //! The three ways to one app: directly, through the leader, and through a standby.
 
-use test_support::{LogLine, Port, ProxyPorts, Replica, ReplicaOptions, SOON, Servers, leader_and_standby};
+use std::path::PathBuf;
+
+use test_support::{LogLine, Port, ProxyPorts, Replica, ReplicaOptions, SOON, Servers, leader_and_standby, setting};
 
 /// Timers with which the leader stays on a busy host. A longer TTL would delay each test's first election.
 const TIMERS: [&str; 4] = ["--ttl", "6s", "--node-timeout", "1s"];
+
+/// A change to the options of the leader `a` or the standby `b`.
+type Adapt<'a> = dyn Fn(&str, ReplicaOptions) -> ReplicaOptions + 'a;
 
 /// A way to the app.
 #[derive(Clone, Debug)]
@@ -25,12 +30,12 @@ impl AsRef<Replica> for Sidecar {
 }
 
 impl Sidecar {
-    fn start(name: &str, nodes: &Servers, protocol: &str, app: &str, args: &[&str]) -> Self {
+    fn start(name: &str, nodes: &Servers, protocol: &str, app: &str, adapt: &Adapt<'_>) -> Self {
         let ports = ProxyPorts::claim();
         // Equal identities in parallel tests would contend for the instance lock.
         let identity = format!("{name}-{}", ports.address().replace(':', "-"));
         let options = ReplicaOptions::new("differential", &identity, &nodes.urls()).args(TIMERS);
-        Self { replica: ports.start(options.args(args.iter().copied()), protocol, app), ports }
+        Self { replica: ports.start(adapt(name, options), protocol, app), ports }
     }
 }
 
@@ -48,19 +53,34 @@ impl Routes {
     pub fn start(protocol: &str, app: &str) -> Self {
         let missing_app = Port::claim();
         let (host, _) = app.rsplit_once(':').unwrap();
-        let routes = Self::start_with(protocol, app, &format!("{host}:{}", missing_app.number()), &[]);
+        let routes =
+            Self::start_with(protocol, app, &format!("{host}:{}", missing_app.number()), &|_, options| options);
         Self { _missing_app: Some(missing_app), ..routes }
     }
 
     /// Starts a standby that can take over the same app.
     pub fn with_successor(protocol: &str, app: &str, drain_timeout: &str) -> Self {
-        Self::start_with(protocol, app, app, &["--proxy-drain-timeout", drain_timeout])
+        Self::with_options(protocol, app, |_, options| options.args(["--proxy-drain-timeout", drain_timeout]))
     }
 
-    fn start_with(protocol: &str, app: &str, standby_app: &str, args: &[&str]) -> Self {
+    /// Like [`Routes::with_successor`], with any change to the replicas' options.
+    pub fn with_options(protocol: &str, app: &str, adapt: impl Fn(&str, ReplicaOptions) -> ReplicaOptions) -> Self {
+        Self::start_with(protocol, app, app, &adapt)
+    }
+
+    /// Runs the newest release as the replica with this name.
+    pub fn with_last_release(protocol: &str, app: &str, released: &str) -> Self {
+        let binary = PathBuf::from(setting("REDLEADER_LAST_BIN").expect("REDLEADER_LAST_BIN is unset: use make test"));
+        let adapt = |name: &str, options: ReplicaOptions| {
+            if name == released { options.binary(binary.clone()) } else { options }
+        };
+        Self::with_options(protocol, app, adapt)
+    }
+
+    fn start_with(protocol: &str, app: &str, standby_app: &str, adapt: &Adapt<'_>) -> Self {
         let nodes = Servers::start(1);
         let app_of = |name| if name == "a" { app } else { standby_app };
-        let [leader, standby] = leader_and_standby(|name| Sidecar::start(name, &nodes, protocol, app_of(name), args));
+        let [leader, standby] = leader_and_standby(|name| Sidecar::start(name, &nodes, protocol, app_of(name), adapt));
         Self { leader, standby, app: app.to_owned(), _missing_app: None, _nodes: nodes }
     }
 

@@ -51,6 +51,9 @@ fn send(mut connection: Connection, id: usize, upload: EarlyUpload, run: &Run) -
         if response.status() != 202 || response.text() != "accepted" {
             return Err(format!("another response: {response:?}"));
         }
+        if response.header("connection") == Some("close") {
+            return Err("no last byte, because curl and Node.js stop at `Connection: close`".to_owned());
+        }
     }
     // The proxy drops a request whose client leaves while it is held.
     run.has_head.wait(STEP_LIMIT).ok_or("no request")?;

@@ -3,6 +3,7 @@
 use std::net::{Shutdown, TcpListener};
 use std::time::Duration;
 
+use rustix::net::sockopt::set_socket_linger;
 use test_support::connection::{Connection, ask, request};
 use test_support::{LogLine, Port, ReplicaOptions, SOON, Servers, boot_ms, eventually, figure, scale};
 
@@ -88,15 +89,47 @@ fn an_unreachable_leader_is_logged_with_its_peer_address() {
 }
 
 #[test]
-#[ignore = "needs Go: make test"]
-fn different_ports_are_logged_on_both_replicas() {
-    let nodes = Servers::start(3);
-    let leader = Pod::start(short_stop_timeout("a", &nodes), "tcp", App::http("a"));
-    leader.token();
-    let standby = Pod::start(short_stop_timeout("b", &nodes), "http", App::http("b"));
-    let error = format!("no --proxy for http to port {}", standby.app.port.number());
-    assert_fails(&standby, &request("GET /", ""), "leader-unavailable", &leader.ports.peer_address(), &error);
-    assert!(leader.replica.wait_for_message("peer call rejected", 1, SOON).text("error").contains(&error));
+#[ignore = "needs redis-server"]
+fn a_stream_that_breaks_with_its_leader_is_logged_and_counted_but_not_one_that_the_app_or_a_handover_resets() {
+    let app = |_name| {
+        App::scripted(|mut connection| {
+            if connection.send("hello\n").line().is_ok() {
+                set_socket_linger(connection.socket(), Some(Duration::ZERO)).unwrap();
+            }
+        })
+    };
+    let pair = Pair::start("tcp", app);
+    let open = |standby: &Pod| {
+        let mut connection = Connection::open(&standby.address());
+        assert_eq!(connection.line().unwrap(), "hello");
+        connection
+    };
+    let assert_reset = |connection: &mut Connection| {
+        assert_eq!(connection.line().unwrap_err().kind(), std::io::ErrorKind::ConnectionReset);
+    };
+    assert_reset(open(&pair.b).send("reset\n"));
+    let mut at_handover = open(&pair.b);
+    pair.hand_over();
+    assert_reset(&mut at_handover);
+
+    let mut at_kill = [(); 3].map(|()| open(&pair.a));
+    assert_eq!(pair.b.replica.metric("proxy_requests_total", &[("outcome", "failed")]), 0.0);
+    assert!(pair.b.replica.logged("request failed").is_empty());
+    pair.b.replica.kill9();
+    at_kill.iter_mut().for_each(assert_reset);
+    logged_failure(&pair.a, "connection-lost", &pair.b.ports.peer_address(), "lost its leader: Connection reset");
+    pair.a.wait_for_metric("proxy_requests_total", &[("outcome", "failed")], 3);
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_stream_to_a_frozen_leader_is_logged_and_counted_after_the_failover() {
+    let pair = Pair::start("tcp", App::recording);
+    let mut connection = Connection::open(&pair.b.address());
+    assert_eq!(connection.exchange(&request("GET /", "")).unwrap().status(), 200);
+    pair.a.replica.stop();
+    logged_failure(&pair.b, "connection-lost", &pair.a.ports.peer_address(), "no longer responds");
+    pair.b.wait_for_metric("proxy_requests_total", &[("outcome", "failed")], 1);
 }
 
 #[test]

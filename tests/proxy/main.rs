@@ -15,6 +15,7 @@ mod frame;
 mod http2_frames;
 mod limits;
 mod malformed;
+mod mismatched_ports;
 mod peer_port;
 mod pods;
 mod reporting;

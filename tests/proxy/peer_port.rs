@@ -23,13 +23,12 @@ fn only_the_leader_accepts_a_greeting_and_only_for_a_declared_port() {
     for (pod, line, reason) in [
         (&pair.a, greeting("a", "http", other, 2, LOCK), "unknown-port"),
         (&pair.a, greeting("a", "tcp", other, 2, LOCK), "unknown-port"),
-        // As `tcp`, the port would pass a forged token on.
-        (&pair.a, greeting("a", "tcp", port, 1, LOCK), "unknown-port"),
         (&pair.a, greeting("a", "http", port, 1, "my"), "wrong-replica"),
         (&pair.a, greeting("a", "http", port, 1, "my orders 2"), "wrong-replica"),
         (&pair.a, greeting("b", "http", port, 1, LOCK), "wrong-replica"),
         (&pair.b, greeting("a", "http", port, 1, LOCK), "wrong-replica"),
         (&pair.b, greeting("b", "http", pair.b.app.port.number(), 1, LOCK), "not-leading"),
+        (&pair.b, greeting("b", "http", other, 2, LOCK), "not-leading"),
     ] {
         let mut connection = Connection::open(&pod.ports.peer_address());
         let answer = connection.send(&line).line().unwrap();
@@ -44,14 +43,15 @@ fn only_the_leader_accepts_a_greeting_and_only_for_a_declared_port() {
     assert_eq!(pair.a.app.received(), "");
 
     // Two replicas with one port each may use different numbers. The request still goes to the declared port.
-    for line in [valid, greeting("a", "http", other, 1, LOCK)] {
+    // A caller that asks for `tcp` cannot pass a forged token on either.
+    for line in [valid, greeting("a", "http", other, 1, LOCK), greeting("a", "tcp", port, 1, LOCK)] {
         let mut connection = Connection::open(&pair.a.ports.peer_address());
         assert_eq!(connection.send(line).line().unwrap(), format!("yes {:020}", pair.a.token()));
         assert_eq!(connection.exchange(&request("GET /", "Redleader-Token: 1\r\n")).unwrap().status(), 200);
     }
     let received = pair.a.app.received().to_lowercase();
     let tokens: Vec<&str> = received.lines().filter_map(|line| line.strip_prefix("redleader-token: ")).collect();
-    assert_eq!(tokens, vec![pair.a.token().to_string(); 2]);
+    assert_eq!(tokens, vec![pair.a.token().to_string(); 3]);
     assert_eq!([pair.b.app.received(), undeclared.received()], ["", ""]);
 }
 

@@ -2,10 +2,11 @@
 
 use serde_json::{Value as Json, json};
 
+use test_support::Servers;
 use test_support::connection::{Connection, ask, request};
 
 use crate::apps::App;
-use crate::pods::Pair;
+use crate::pods::{Pair, options};
 
 /// Removes the headers that the proxy adds.
 fn without_added_headers(mut echo: Json) -> Json {
@@ -98,4 +99,22 @@ fn the_token_and_the_client_address_cannot_be_forged() {
     let echo = kept.exchange(&request("GET /after", "Redleader-Token: 1\r\n")).unwrap().echo();
     assert_eq!(echo["headers"]["Redleader-Token"], json!([next]));
     pair.b.app.wait_for("request GET /after");
+}
+
+#[test]
+#[ignore = "needs Go: make test"]
+fn keep_leaves_an_existing_forwarded_for_header_alone_and_adds_a_missing_one() {
+    let keeping =
+        |identity: &str, nodes: &Servers| options(identity, nodes).env("REDLEADER_PROXY_FORWARDED_FOR", "keep");
+    let pair = Pair::with(keeping, "http", App::http);
+    for route in pair.routes() {
+        for (sent, received) in [
+            ("X-Forwarded-For: 192.0.2.1\r\n", json!(["192.0.2.1"])),
+            ("X-Forwarded-For: 192.0.2.1,192.0.2.2\r\nX-Forwarded-For: ::1\r\n", json!(["192.0.2.1,192.0.2.2", "::1"])),
+            ("", json!(["127.0.0.1"])),
+            ("X_Forwarded_For: 192.0.2.1\r\n", json!(["127.0.0.1"])),
+        ] {
+            assert_eq!(ask(&route, &request("GET /", sent)).echo()["headers"]["X-Forwarded-For"], received, "{sent:?}");
+        }
+    }
 }

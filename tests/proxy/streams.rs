@@ -3,6 +3,7 @@
 use std::io::ErrorKind;
 use std::net::{Shutdown, TcpStream};
 
+use rustix::net::{SendFlags, send, sockopt};
 use test_support::connection::{Connection, is_timeout, request};
 use test_support::{SOON, Servers};
 use tungstenite::{Message, WebSocket};
@@ -157,5 +158,32 @@ fn a_server_that_speaks_first_works_over_tcp() {
     assert!(pair.a.replica.logged("connections cut").is_empty());
     for route in pair.routes() {
         greeted(&route, "b");
+    }
+}
+
+/// FTP's abort and Telnet's interrupt send such a byte. A read stops before it, although more has arrived.
+#[test]
+#[ignore = "needs redis-server"]
+fn the_bytes_around_an_urgent_byte_arrive_in_both_directions() {
+    // The flag makes the last byte of a write urgent.
+    let send_urgent = |connection: &Connection, line: &str| {
+        sockopt::set_tcp_cork(connection.socket(), true).unwrap();
+        send(connection.socket(), &line.as_bytes()[..4], SendFlags::OOB).unwrap();
+        send(connection.socket(), format!("{}\n", &line[4..]).as_bytes(), SendFlags::empty()).unwrap();
+        sockopt::set_tcp_cork(connection.socket(), false).unwrap();
+    };
+    let pair = Pair::start("tcp", |_| {
+        App::scripted(move |mut connection| {
+            while let Ok(line) = connection.line() {
+                send_urgent(&connection, &line);
+            }
+        })
+    });
+    for route in pair.routes() {
+        let mut connection = Connection::open(&route);
+        for _ in 0..3 {
+            send_urgent(&connection, "abc!def");
+            assert_eq!(connection.line().unwrap(), "abc!def");
+        }
     }
 }

@@ -34,10 +34,15 @@ impl Cause {
     }
 }
 
-/// The prospect of a later try, which determines how long a request is held.
+/// The reason why a request is held, which determines for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outlook {
-    Unknown,
+pub(super) enum HoldReason {
+    /// The leader or its app is unavailable, and may recover or be replaced.
+    Other,
+    /// The leader's app is running, but its listen backlog is full.
+    BacklogFull,
+    /// The leader has no such proxy port, or its app serves and has never opened this port.
+    PortMissing,
     /// The holder no longer leads, and keeps the lock until its work has stopped.
     HandingOver,
     /// The leader has reported that its app is starting.
@@ -53,12 +58,12 @@ pub(super) struct Failure {
     /// The address of the app or the leader that failed, or else that of the proxy's own port.
     pub(super) address: SocketAddr,
     pub(super) error: Rc<dyn Error>,
-    pub(super) outlook: Outlook,
+    pub(super) hold_reason: HoldReason,
 }
 
 impl Failure {
     pub(super) fn new(cause: Cause, address: SocketAddr, error: impl Into<Box<dyn Error>>) -> Self {
-        Self { cause, address, error: error.into().into(), outlook: Outlook::Unknown }
+        Self { cause, address, error: error.into().into(), hold_reason: HoldReason::Other }
     }
 
     pub(super) fn bad_request(port: Port, error: impl Into<Box<dyn Error>>) -> Self {

@@ -1,6 +1,8 @@
 //! The gate, which opens connections to the local app only while this replica leads. These connections are guarded
 //! work: the lock is released after they have ended.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -15,6 +17,8 @@ use tracing::{error, warn};
 
 use super::admission::{Admission, Route, upcoming};
 use super::connect_limit::ConnectLimit;
+use super::failure::HoldReason;
+use super::greeting::BACKLOG_FULL;
 use super::group::{Group, Phase};
 use super::socket;
 use super::switch::{AppState, GateSwitch, Startup};
@@ -44,16 +48,24 @@ pub(super) enum GateError {
     NoSlot,
     #[error("no local port is free, because too many connections to the app are in TIME_WAIT")]
     NoPort(#[source] io::Error),
-    #[error("the app accepted no connection in time: its listen backlog may be full")]
+    #[error("{BACKLOG_FULL}")]
     TimedOut,
+    #[error("the app serves on another port, but has not opened this one")]
+    PortNotOpened(#[source] io::Error),
     #[error("cannot connect to the app")]
     Connect(#[from] io::Error),
 }
 
 impl GateError {
-    /// Returns true if the app can be expected to serve once it has started.
-    pub(super) const fn is_starting(&self) -> bool {
-        matches!(self, Self::NotOpened | Self::Starting(_))
+    pub(super) const fn hold_reason(&self) -> HoldReason {
+        match self {
+            Self::NotOpened | Self::Starting(_) => HoldReason::AppStarting,
+            Self::TimedOut => HoldReason::BacklogFull,
+            Self::PortNotOpened(_) => HoldReason::PortMissing,
+            Self::NotLeading | Self::Refusing(_) | Self::NoSlot | Self::NoPort(_) | Self::Connect(_) => {
+                HoldReason::Other
+            }
+        }
     }
 }
 
@@ -80,11 +92,20 @@ pub(super) struct Gate {
     group: Rc<Group>,
     outgoing: Arc<Semaphore>,
     connect_limit: ConnectLimit,
+    /// The last leadership in which each address of the app has accepted a connection.
+    accepted_in: RefCell<BTreeMap<SocketAddr, Token>>,
 }
 
 impl Gate {
     pub(super) fn new(switch: Arc<GateSwitch>, watch: Watch, outgoing: Arc<Semaphore>) -> Self {
-        Self { switch, watch, group: Rc::default(), outgoing, connect_limit: ConnectLimit::default() }
+        Self {
+            switch,
+            watch,
+            group: Rc::default(),
+            outgoing,
+            connect_limit: ConnectLimit::default(),
+            accepted_in: RefCell::default(),
+        }
     }
 
     /// Returns the token of the leadership that admits requests now. This reads the clock, so a hung election closes
@@ -133,6 +154,7 @@ impl Gate {
                 let is_local = app.ip().is_loopback() || stream.local_addr()?.ip() == app.ip();
                 self.connect_limit.note_answer(if is_local { Duration::ZERO } else { clock::now().since(began) });
                 self.switch.note_connection(app);
+                self.accepted_in.borrow_mut().insert(app, admission.token);
                 Ok(Upstream::new(stream, app, slot, admission))
             }
             Ok(Err(err)) if err.kind() == ErrorKind::ConnectionRefused => {
@@ -143,6 +165,11 @@ impl Gate {
                     return Err(GateError::Starting(format!(
                         "the app is starting, and has not opened its port: {err}"
                     )));
+                }
+                // An app that closes a port may be about to exit, and its successor can serve the request.
+                let was_open = self.accepted_in.borrow().get(&app) == Some(&admission.token);
+                if !was_open && self.switch.is_started_up() {
+                    return Err(GateError::PortNotOpened(err));
                 }
                 Err(GateError::Connect(err))
             }

@@ -11,6 +11,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tracing::debug;
 
+use super::failure::HoldReason;
 use super::settings::{Port, Protocol};
 use redleader_core::labels;
 use redleader_core::name::{Owner, Replica};
@@ -22,6 +23,9 @@ const VERSION: &str = "redleader-proxy/1";
 /// The limit of a greeting, which fits the longest identity and lock name, and of an answer.
 pub(super) const MAX_BYTES: usize = 1024;
 const NOT_LEADING: &str = "this replica does not lead";
+/// The text that marks an `app-unavailable` as a full listen backlog, and is therefore part of the protocol. 0.6.0
+/// sends it too, and would blame the leader instead of the app for a reason that it does not know.
+pub(super) const BACKLOG_FULL: &str = "the app accepted no connection in time: its listen backlog may be full";
 /// The length of a `yes`. It is fixed, because bytes from the app may follow at once.
 const YES_BYTES: u64 = 25;
 
@@ -30,7 +34,7 @@ const YES_BYTES: u64 = 25;
 pub struct Greeting {
     /// The replica that the caller expects to reach.
     leader: Replica,
-    protocol: Protocol,
+    pub(super) protocol: Protocol,
     app_port: u16,
     /// The number of the caller's proxy ports, or 0 if it only asks whether the app serves.
     ports: usize,
@@ -54,6 +58,9 @@ impl Greeting {
 
     /// Returns the declared port that the caller asks for, or `None` for an inquiry. If both sides have only one, its
     /// number may differ, as it does among replicas on one host and in a rollout that changes it.
+    ///
+    /// A caller that asks for `tcp` may get an `http` port, as in a rollout that changes the protocol. It passes on its
+    /// client's bytes unchanged, so the leader can serve them as those of a client.
     pub(super) fn port(&self, replica: &Replica, ports: &[Port]) -> Result<Option<Port>, Rejection> {
         if self.leader != *replica {
             return Err(Rejection::new(Reason::WrongReplica, "this address belongs to another lock or identity"));
@@ -62,8 +69,9 @@ impl Greeting {
             return Ok(None);
         }
         let is_only = self.ports == 1 && ports.len() == 1;
-        let is_meant = |port: &Port| port.protocol == self.protocol && (is_only || port.app.port() == self.app_port);
-        ports.iter().copied().find(is_meant).map(Some).ok_or_else(|| {
+        let is_meant = |port: &Port| is_only || port.app.port() == self.app_port;
+        let with = |protocol| ports.iter().copied().find(|port| port.protocol == protocol && is_meant(port));
+        with(self.protocol).or_else(|| with(Protocol::Http)).map(Some).ok_or_else(|| {
             let detail = format!("the leader has no --proxy for {} to port {}", self.protocol.as_str(), self.app_port);
             Rejection::new(Reason::UnknownPort, detail)
         })
@@ -92,6 +100,8 @@ labels! {
         AppUnavailable = "app-unavailable",
         /// The replica leads, and its app is starting.
         AppStarting = "app-starting",
+        /// The replica leads, and its app serves, but has never opened this port.
+        PortNotOpened = "port-not-opened",
     }
 }
 
@@ -126,12 +136,18 @@ impl Rejection {
     /// Returns true if the peer leads, but its app does not serve.
     #[must_use]
     pub const fn is_about_app(&self) -> bool {
-        matches!(self.reason, Some(Reason::AppUnavailable | Reason::AppStarting))
+        matches!(self.reason, Some(Reason::AppUnavailable | Reason::AppStarting | Reason::PortNotOpened))
     }
 
-    /// Returns true if the peer does not lead.
-    pub(super) const fn is_not_leading(&self) -> bool {
-        matches!(self.reason, Some(Reason::NotLeading))
+    /// Returns the reason why the caller holds its request, provided that the peer has the lock.
+    pub(super) fn hold_reason(&self) -> HoldReason {
+        match self.reason {
+            Some(Reason::NotLeading) => HoldReason::HandingOver,
+            Some(Reason::AppStarting) => HoldReason::AppStarting,
+            Some(Reason::UnknownPort | Reason::PortNotOpened) => HoldReason::PortMissing,
+            Some(Reason::AppUnavailable) if self.detail.contains(BACKLOG_FULL) => HoldReason::BacklogFull,
+            Some(Reason::AppUnavailable | Reason::BadGreeting | Reason::WrongReplica) | None => HoldReason::Other,
+        }
     }
 
     /// Returns true if the peer leads, and its app is starting.
@@ -322,12 +338,21 @@ mod tests {
     fn a_greeting_selects_only_a_declared_port_of_the_named_replica() {
         let ports = [port(Protocol::Http, 8080), port(Protocol::Tcp, 9090)];
         assert_eq!(asked("redleader-proxy/1 a tcp 9090 2 my orders\n", &ports), Ok(9090));
-        assert_eq!(asked("redleader-proxy/1 a tcp 8080 2 my orders\n", &ports), Err(Some(Reason::UnknownPort)));
+        assert_eq!(asked("redleader-proxy/1 a tcp 8080 2 my orders\n", &ports), Ok(8080));
+        assert_eq!(asked("redleader-proxy/1 a http 9090 2 my orders\n", &ports), Err(Some(Reason::UnknownPort)));
         assert_eq!(asked("redleader-proxy/1 a http 81 1 my orders\n", &ports), Err(Some(Reason::UnknownPort)));
         assert_eq!(asked("redleader-proxy/1 a http 81 1 my orders\n", &ports[..1]), Ok(8080));
         assert_eq!(asked("redleader-proxy/1 a tcp 0 0 my orders\n", &ports), Ok(0), "an inquiry");
         assert_eq!(asked("redleader-proxy/1 b tcp 9090 2 my orders\n", &ports), Err(Some(Reason::WrongReplica)));
         assert_eq!(asked("redleader-proxy/1 a tcp 9090 2 my\n", &ports), Err(Some(Reason::WrongReplica)));
+    }
+
+    #[test]
+    fn a_full_backlog_is_recognised_in_the_answer_of_0_6_0() {
+        let line = "no app-unavailable 10.0.0.7:80: the app accepted no connection in time: its listen backlog may be \
+                    full\n";
+        let Some(Answer::No(rejection)) = Answer::parse(line.as_bytes()) else { panic!("{line:?}") };
+        assert_eq!(rejection.hold_reason(), HoldReason::BacklogFull);
     }
 
     #[test]

@@ -26,7 +26,6 @@ use std::error::Error as _;
 use std::pin::pin;
 use std::rc::Rc;
 
-use hyper::header::HeaderValue;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use tokio::sync::oneshot;
@@ -35,11 +34,10 @@ use tracing::debug;
 use super::failure::{Cause, Failure, describe};
 use super::log::Event;
 use super::router::Router;
-use super::settings::Port;
+use super::settings::{Port, Protocol};
 use super::socket::Socket;
 use super::stream::{self, ReadAhead};
 use super::upstream::Upstream;
-use crate::clock;
 use inbox::Inbox;
 use limits::HeadLimits;
 use peer::PeerAdmission;
@@ -61,24 +59,28 @@ enum BadHead {
 
 /// Serves a client on a proxy port.
 pub(super) async fn serve_client(router: &Router, client: Rc<Socket>, port: Port) {
-    let address = HeaderValue::try_from(client.address.ip().to_string()).expect("an IP address is a header value");
+    let origin = Origin::client(&client);
     let client = Wire::new(client);
-    let origin = Origin::Client { address, accepted_at: clock::now() };
     let session = Session { router, client: &client, port, origin, source: Source::Router(None) };
     serve(session, HeadLimits::REQUEST).await;
 }
 
-/// Serves the requests of a replica, the first of which was admitted with `upstream`.
-pub(super) async fn serve_replica(router: &Router, caller: Rc<Socket>, port: Port, upstream: Upstream) {
-    let client = Wire::new(caller);
-    let session = Session {
-        router,
-        client: &client,
-        port,
-        origin: Origin::Replica,
-        source: Source::Peer(PeerAdmission::new(upstream)),
+/// Serves the requests of a replica whose own port has `protocol`. The first of them was admitted with `upstream`.
+pub(super) async fn serve_replica(
+    router: &Router,
+    caller: Rc<Socket>,
+    protocol: Protocol,
+    port: Port,
+    upstream: Upstream,
+) {
+    let (origin, limits) = match protocol {
+        Protocol::Http => (Origin::Replica, HeadLimits::REQUEST.between_replicas()),
+        // That replica passes on the bytes of its client unchanged.
+        Protocol::Tcp => (Origin::client(&caller), HeadLimits::REQUEST),
     };
-    serve(session, HeadLimits::REQUEST.between_replicas()).await;
+    let client = Wire::new(caller);
+    let source = Source::Peer(PeerAdmission::new(upstream, protocol));
+    serve(Session { router, client: &client, port, origin, source }, limits).await;
 }
 
 async fn serve(session: Session<'_>, limits: HeadLimits) {

@@ -12,12 +12,12 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
-use super::failure::{Cause, Failure, Outlook};
+use super::failure::{Cause, Failure, HoldReason};
 use super::settings::HoldLimits;
 use crate::clock::{self, Moment};
 
-/// The hold limit if the leader has no proxy. By then a Service sends the client's next connection to that leader.
-const WITHOUT_PROXY_LIMIT: Duration = Duration::from_secs(1);
+/// The hold limit if the leader has no proxy, or lacks the port. Only another leader could serve the request.
+const UNSUPPORTED_LIMIT: Duration = Duration::from_secs(1);
 /// The hold limit in a handover. Its duration follows from the flags of the leader, and not of the holding replica.
 const HANDOVER_LIMIT: Duration = Duration::from_mins(2);
 
@@ -39,6 +39,8 @@ pub(super) struct Queue {
     /// over.
     waiting: RefCell<BTreeSet<u64>>,
     arrivals: Cell<u64>,
+    /// The number of the first arrival after which every try was admitted or met a full listen backlog.
+    only_backlog_from: Cell<Option<u64>>,
     failure: watch::Sender<Failure>,
 }
 
@@ -60,6 +62,11 @@ impl Position<'_> {
         if self.is_oldest() { Turn::Probe } else { Turn::Once }
     }
 
+    /// Returns true if nothing but the app's listen backlog and the requests ahead have delayed this request.
+    pub(super) fn is_delayed_only_by_backlog(&self) -> bool {
+        self.queue.only_backlog_from.get().is_some_and(|first| first <= self.number)
+    }
+
     fn is_oldest(&self) -> bool {
         self.queue.held.borrow().keys().next() == Some(&self.number)
     }
@@ -79,8 +86,13 @@ impl Drop for Position<'_> {
 
 impl Queue {
     pub(super) fn new(failure: Failure) -> Self {
-        let failure = watch::Sender::new(failure);
-        Self { held: RefCell::default(), waiting: RefCell::default(), arrivals: Cell::new(0), failure }
+        Self {
+            held: RefCell::default(),
+            waiting: RefCell::default(),
+            arrivals: Cell::new(0),
+            only_backlog_from: Cell::new(None),
+            failure: watch::Sender::new(failure),
+        }
     }
 
     pub(super) fn join(&self) -> Position<'_> {
@@ -92,6 +104,7 @@ impl Queue {
 
     /// Gives the two oldest waiting requests a turn.
     pub(super) fn note_admission(&self) {
+        self.note_app_running();
         let held = self.held.borrow();
         let mut waiting = self.waiting.borrow_mut();
         for number in std::iter::from_fn(|| waiting.pop_first()).take(2) {
@@ -101,11 +114,26 @@ impl Queue {
 
     /// Records the result of a try. The waiting requests are woken only if it may change their limit.
     pub(super) fn note_failure(&self, failure: Failure) {
+        if failure.hold_reason == HoldReason::BacklogFull {
+            self.note_app_running();
+        } else {
+            self.only_backlog_from.set(None);
+        }
         self.failure.send_if_modified(|last| {
-            let is_different = last.cause != failure.cause || last.outlook != failure.outlook;
+            let is_different = last.cause != failure.cause || last.hold_reason != failure.hold_reason;
             *last = failure;
             is_different
         });
+    }
+
+    fn note_app_running(&self) {
+        self.only_backlog_from.update(|first| first.or(Some(self.arrivals.get())));
+    }
+
+    /// Waits until a try has failed for another reason than the one before.
+    pub(super) async fn failure_changed(&self) {
+        // The channel cannot close, because `self` is its sender.
+        let _ = self.failure.subscribe().changed().await;
     }
 
     pub(super) fn last_failure(&self) -> Failure {
@@ -120,19 +148,22 @@ impl Queue {
         let mut counted_from = since;
         let mut was_handing_over = false;
         loop {
-            let Failure { cause, outlook, .. } = *failures.borrow_and_update();
-            if std::mem::replace(&mut was_handing_over, outlook == Outlook::HandingOver) {
+            let Failure { cause, hold_reason, .. } = *failures.borrow_and_update();
+            if std::mem::replace(&mut was_handing_over, hold_reason == HoldReason::HandingOver) {
                 counted_from = clock::now();
             }
-            if outlook == Outlook::AppStarting {
+            if hold_reason == HoldReason::AppStarting {
                 limit = limits.handover + limits.start;
             }
             let longest = since + limit.max(HANDOVER_LIMIT);
-            let end = match outlook {
-                Outlook::NoSuccessor => return,
-                Outlook::HandingOver => longest,
-                _ if cause == Cause::LeaderWithoutProxy => since + WITHOUT_PROXY_LIMIT,
-                Outlook::Unknown | Outlook::AppStarting => longest.min(counted_from + limit),
+            let end = match hold_reason {
+                HoldReason::NoSuccessor => return,
+                HoldReason::HandingOver => longest,
+                HoldReason::PortMissing => since + UNSUPPORTED_LIMIT,
+                _ if cause == Cause::LeaderWithoutProxy => since + UNSUPPORTED_LIMIT,
+                HoldReason::Other | HoldReason::BacklogFull | HoldReason::AppStarting => {
+                    longest.min(counted_from + limit)
+                }
             };
             let left = end.since(clock::now());
             if left.is_zero() {

@@ -1,9 +1,11 @@
 //! The state that all connections share, and one try to reach the leader's app with it.
 //!
-//! `holding` repeats that try for a request, `leader` follows the election, and `shutdown` stops the proxy.
+//! `holding` repeats that try for a request, `leader` follows the election, `lost_streams` reports the streams that
+//! end with their leader, and `shutdown` stops the proxy.
 
 mod holding;
 mod leader;
+mod lost_streams;
 mod shutdown;
 
 use std::cell::{Cell, RefCell};
@@ -16,21 +18,22 @@ use std::time::Duration;
 use tokio::sync::{Notify, Semaphore, watch};
 
 use super::admission::{Admission, Route};
-use super::failure::{Cause, Failure, Outlook};
+use super::failure::{Cause, Failure, HoldReason};
 use super::gate::{Gate, GateError};
-use super::greeting::{self, Peer, PeerError};
+use super::greeting::{self, Peer, PeerConnection, PeerError, Reason, Rejection};
 use super::group::Group;
 use super::log::{Event, Log};
 use super::queue::Queue;
-use super::settings::{HoldLimits, Port, Settings};
+use super::settings::{HoldLimits, Port, Protocol, Settings};
 use super::slots::Slots;
 use super::socket::{self, Socket};
 use super::status::Status;
-use super::upstream::Upstream;
+use super::upstream::{Greeted, Upstream};
 use crate::clock::{self, Moment};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::metrics::proxy::ProxyMetrics;
+use lost_streams::LastInquiry;
 use redleader_core::name::Replica;
 use redleader_core::reply::Token;
 
@@ -94,6 +97,7 @@ pub(super) struct Router {
     queues: RefCell<HashMap<SocketAddr, Weak<Queue>>>,
     held: Cell<usize>,
     request_held: Notify,
+    last_inquiry: Rc<LastInquiry>,
 }
 
 impl Router {
@@ -115,6 +119,7 @@ impl Router {
             queues: RefCell::default(),
             held: Cell::new(0),
             request_held: Notify::new(),
+            last_inquiry: Rc::default(),
             status,
             context,
         }
@@ -140,15 +145,15 @@ impl Router {
             Ok(upstream) => Ok(upstream),
             Err(GateError::NotLeading) if self.is_handing_over() => {
                 let failure = Failure::new(Cause::LeaderUnavailable, port.listen_address(), HANDING_OVER);
-                Err(Failure { outlook: Outlook::HandingOver, ..failure })
+                Err(Failure { hold_reason: HoldReason::HandingOver, ..failure })
             }
             Err(GateError::NotLeading) => match other {
-                Some(peer) => self.forward(port, &peer).await,
+                Some(peer) => self.forward(port, peer).await,
                 None => Err(self.no_leader(port, "")),
             },
             Err(err) => {
-                let outlook = if err.is_starting() { Outlook::AppStarting } else { Outlook::Unknown };
-                Err(Failure { outlook, ..Failure::new(Cause::AppUnavailable, port.app, err) })
+                let hold_reason = err.hold_reason();
+                Err(Failure { hold_reason, ..Failure::new(Cause::AppUnavailable, port.app, err) })
             }
         }
     }
@@ -170,46 +175,61 @@ impl Router {
     fn without_successor(&self, port: Port) -> Option<Failure> {
         let free_for = clock::now().since(self.free_since.get()?);
         let failure =
-            || Failure { outlook: Outlook::NoSuccessor, ..self.no_leader(port, ", and this one is stopping") };
+            || Failure { hold_reason: HoldReason::NoSuccessor, ..self.no_leader(port, ", and this one is stopping") };
         (self.is_stopping.get() && free_for >= self.context.hold.ttl).then(failure)
     }
 
     /// Asks another replica to admit a connection.
-    async fn forward(&self, port: Port, peer: &Peer) -> Result<Upstream, Failure> {
-        let Context { replica, settings, .. } = &self.context;
+    async fn forward(&self, port: Port, peer: Peer) -> Result<Upstream, Failure> {
         let address = peer.owner.address().unwrap_or_else(|| port.listen_address());
         let Ok(slot) = Arc::clone(&self.outgoing).try_acquire_owned() else {
             return Err(Failure::new(Cause::LeaderUnavailable, address, GateError::NoSlot));
         };
         let connected = async {
-            let connection = greeting::connect(replica.lock.as_str(), peer, port, settings.ports.len()).await?;
+            let (connection, protocol) = self.greet(port, &peer).await?;
             socket::configure(&connection.stream)?;
-            Ok(connection)
+            Ok((connection, protocol))
         };
-        let connection = connected.await.map_err(|err| self.failure_of(err, address))?;
+        let (connection, protocol) = connected.await.map_err(|err| self.failure_of(err, address))?;
         self.status.note_leader_reached();
         let route = Route::Leader(self.latest_token.subscribe());
         let admission = Admission { token: connection.token, route, member: self.forwarded.join() };
-        Ok(Upstream::new(connection.stream, connection.address, slot, Rc::new(admission)))
+        let upstream = Upstream::new(connection.stream, connection.address, slot, Rc::new(admission));
+        Ok(Upstream { greeted: Some(Rc::new(Greeted { peer, protocol })), ..upstream })
+    }
+
+    /// Returns a connection to the leader, and the protocol that it was admitted for. In a rollout that changes the
+    /// protocol, the leader's `tcp` port carries HTTP too.
+    async fn greet(&self, port: Port, peer: &Peer) -> Result<(PeerConnection, Protocol), PeerError> {
+        let Context { replica, settings, .. } = &self.context;
+        let connect = async |protocol| {
+            let port = Port { protocol, ..port };
+            Ok((greeting::connect(replica.lock.as_str(), peer, port, settings.ports.len()).await?, protocol))
+        };
+        let is_unknown = |err: &PeerError| matches!(err, PeerError::Rejected(rejection) if rejection.reason == Some(Reason::UnknownPort));
+        match connect(port.protocol).await {
+            Err(first) if port.protocol == Protocol::Http && is_unknown(&first) => {
+                connect(Protocol::Tcp).await.map_err(|second| if is_unknown(&second) { first } else { second })
+            }
+            greeted => greeted,
+        }
     }
 
     fn failure_of(&self, err: PeerError, address: SocketAddr) -> Failure {
         let (leadership, now) = self.context.watch.snapshot();
-        match (&err, leadership.holder(now)) {
-            (PeerError::Rejected(rejection), _) if rejection.is_about_app() => {
-                let outlook = if rejection.is_starting() { Outlook::AppStarting } else { Outlook::Unknown };
-                Failure { outlook, ..Failure::new(Cause::AppUnavailable, address, err) }
+        let rejection = if let PeerError::Rejected(rejection) = &err { Some(rejection) } else { None };
+        let hold_reason = rejection.map_or(HoldReason::Other, Rejection::hold_reason);
+        let failure = match leadership.holder(now) {
+            _ if rejection.is_some_and(Rejection::is_about_app) => Failure::new(Cause::AppUnavailable, address, err),
+            // The answer of a former holder says nothing about the next one.
+            None => return Failure::new(Cause::NoLeader, address, err),
+            Some(_) if hold_reason == HoldReason::HandingOver => {
+                Failure::new(Cause::LeaderUnavailable, address, HANDING_OVER)
             }
-            (PeerError::Rejected(rejection), Some(_)) if rejection.is_not_leading() => Failure {
-                outlook: Outlook::HandingOver,
-                ..Failure::new(Cause::LeaderUnavailable, address, HANDING_OVER)
-            },
-            (_, Some(holder)) if holder.owner.address().is_none() => {
-                Failure::new(Cause::LeaderWithoutProxy, address, err)
-            }
-            (_, Some(_)) => Failure::new(Cause::LeaderUnavailable, address, err),
-            (_, None) => Failure::new(Cause::NoLeader, address, err),
-        }
+            Some(holder) if holder.owner.address().is_none() => Failure::new(Cause::LeaderWithoutProxy, address, err),
+            Some(_) => Failure::new(Cause::LeaderUnavailable, address, err),
+        };
+        Failure { hold_reason, ..failure }
     }
 
     /// Logs and counts a request that the proxy could not pass on.

@@ -10,7 +10,7 @@ use tokio::task::spawn_local;
 use tokio::time::timeout;
 use tracing::debug;
 
-use super::failure::{Cause, describe};
+use super::failure::{Cause, HoldReason, describe};
 use super::gate::GateError;
 use super::greeting::{self, Answer, Greeting, Reason, Rejection};
 use super::group::Phase;
@@ -169,11 +169,18 @@ async fn serve_peer(router: &Router, caller: Rc<Socket>) {
         Ok(None) => return caller.half_close(),
         Err(_elapsed) => Vec::new(),
     };
-    let port = match port_of(router, &line) {
-        Ok(Some(port)) => port,
+    let (port, protocol) = match port_of(router, &line) {
+        Ok(Some(found)) => found,
         Ok(None) => {
             let serving = router.gate.serving().map_err(|err| rejection(router, &err, None));
             return answer_and_close(&caller, serving.map_or_else(Answer::No, Answer::Yes)).await;
+        }
+        // The successor may have that port, so the caller should hold its request.
+        Err(unknown)
+            if unknown.reason == Some(Reason::UnknownPort)
+                && matches!(router.gate.admitting(), Err(GateError::NotLeading)) =>
+        {
+            return answer_and_close(&caller, Answer::No(rejection(router, &GateError::NotLeading, None))).await;
         }
         Err(rejection) => {
             let address = router.context.settings.peer_address;
@@ -191,7 +198,7 @@ async fn serve_peer(router: &Router, caller: Rc<Socket>) {
         return;
     }
     match port.protocol {
-        Protocol::Http => http::serve_replica(router, caller, port, upstream).await,
+        Protocol::Http => http::serve_replica(router, caller, protocol, port, upstream).await,
         Protocol::Tcp => relay(router, &caller, upstream).await,
     }
 }
@@ -209,11 +216,13 @@ async fn read_line(caller: &Socket) -> Option<Vec<u8>> {
     Some(line)
 }
 
-fn port_of(router: &Router, line: &[u8]) -> Result<Option<Port>, Rejection> {
+/// Returns the port that a greeting asks for, and the protocol of the caller's own port.
+fn port_of(router: &Router, line: &[u8]) -> Result<Option<(Port, Protocol)>, Rejection> {
     let greeting = Greeting::parse(line).ok_or_else(|| {
         Rejection::new(Reason::BadGreeting, "this is the peer port, and clients must use a proxy port")
     })?;
-    greeting.port(&router.context.replica, &router.context.settings.ports)
+    let port = greeting.port(&router.context.replica, &router.context.settings.ports)?;
+    Ok(port.map(|port| (port, greeting.protocol)))
 }
 
 /// Explains why the gate has provided no connection to `app`.
@@ -221,7 +230,13 @@ fn rejection(router: &Router, err: &GateError, app: Option<SocketAddr>) -> Rejec
     if matches!(err, GateError::NotLeading) {
         return Rejection::not_leading(router.context.watch.app_fault());
     }
-    let reason = if err.is_starting() { Reason::AppStarting } else { Reason::AppUnavailable };
+    let reason = match err.hold_reason() {
+        HoldReason::AppStarting => Reason::AppStarting,
+        HoldReason::PortMissing => Reason::PortNotOpened,
+        HoldReason::Other | HoldReason::BacklogFull | HoldReason::HandingOver | HoldReason::NoSuccessor => {
+            Reason::AppUnavailable
+        }
+    };
     let prefix = app.map(|app| format!("{app}: ")).unwrap_or_default();
     Rejection::new(reason, prefix + &describe(err))
 }

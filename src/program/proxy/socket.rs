@@ -63,6 +63,8 @@ pub(super) struct Socket {
 pub(super) fn configure(socket: impl AsFd) -> io::Result<()> {
     sockopt::set_tcp_nodelay(&socket, true)?;
     sockopt::set_socket_linger(&socket, Some(Duration::ZERO))?;
+    // The kernel would otherwise take an urgent byte out of the stream.
+    sockopt::set_socket_oobinline(&socket, true)?;
     // This only saves memory, and gVisor may lack it.
     if let Err(err) = SockRef::from(&socket).set_tcp_notsent_lowat(CHUNK_BYTES as u32) {
         debug!(%err, "cannot limit a socket's unsent bytes");
@@ -138,10 +140,14 @@ impl Socket {
     /// Reads the bytes that have arrived, without waiting.
     pub(super) fn take_arrived(&self) -> Vec<u8> {
         let mut bytes = vec![0; self.unread_bytes()];
-        if !bytes.is_empty() {
-            let received = recv(&self.stream, &mut bytes[..], RecvFlags::DONTWAIT);
-            bytes.truncate(received.map_err(|errno| self.record(Fault::Os(errno))).map_or(0, |(count, _)| count));
+        let mut filled = 0;
+        // A read stops before an urgent byte.
+        while filled < bytes.len() {
+            let received = recv(&self.stream, &mut bytes[filled..], RecvFlags::DONTWAIT);
+            let Ok((count @ 1.., _)) = received.map_err(|errno| self.record(Fault::Os(errno))) else { break };
+            filled += count;
         }
+        bytes.truncate(filled);
         bytes
     }
 
@@ -186,8 +192,20 @@ impl Socket {
         self.stream.poll_read_ready(cx).map_err(|err| self.record_error(&err))
     }
 
+    /// Like [`Socket::poll_read`], but saves the next read if it would block. That holds only for a protocol without
+    /// urgent data, because a read also stops before an urgent byte.
+    pub(super) fn poll_read_http(&self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<Result<(), Fault>> {
+        ready!(self.poll_read(cx, buffer))?;
+        if buffer.remaining() > 0 {
+            // A short read has emptied the kernel's queue, which tokio learns from this error.
+            let _always_would_block =
+                self.stream.try_io(Interest::READABLE, || Err::<(), _>(ErrorKind::WouldBlock.into()));
+        }
+        Poll::Ready(Ok(()))
+    }
+
     /// Reads into `buffer`. If that stays empty, the peer has closed its side in an orderly way.
-    pub(super) fn poll_read(&self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<Result<(), Fault>> {
+    fn poll_read(&self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<Result<(), Fault>> {
         let count = loop {
             ready!(self.poll_readable(cx))?;
             match self.stream.try_read_buf(buffer) {
@@ -201,11 +219,6 @@ impl Socket {
             && let Some(fault) = self.fault_before_fin()
         {
             return Poll::Ready(Err(fault));
-        }
-        if buffer.remaining() > 0 {
-            // A short read has emptied the kernel's queue. Tell tokio, which saves a read that would block.
-            let _always_would_block =
-                self.stream.try_io(Interest::READABLE, || Err::<(), _>(ErrorKind::WouldBlock.into()));
         }
         self.last_received.set(Some(clock::now()));
         Poll::Ready(Ok(()))

@@ -60,6 +60,9 @@ async fn relay_with(tracker: Tracker, client: &Socket, upstream: Upstream, read_
     let monitor = Monitor::new(tracker);
     let stream = Stream::new(client, &upstream, &monitor, router);
     let ending = stream.run(read_ahead).await;
+    if let Ending::Cut(cut @ Cut::Superseded) = ending {
+        router.report_if_leader_is_gone(&upstream, client, cut.to_string());
+    }
     let tail = stream.finish(ending);
     let app = upstream.socket.address;
     // The step-down waits for the app, and not for a client that is slow or keeps its connection.
@@ -238,6 +241,11 @@ impl<'a> Stream<'a> {
 
     /// Waits for the delivery of what the sender of this pipe had sent before its connection broke.
     async fn deliver(&self, pipe: &Pipe<'_>, delivered: impl Future<Output = ()>) {
+        if pipe.sender == Side::App
+            && let Some(fault) = pipe.from.fault_before_fin()
+        {
+            self.router.report_if_leader_is_gone(self.upstream, pipe.to, fault.to_string());
+        }
         // A reset may follow a complete message, for example if its sender has closed with unread input.
         if let Err(err) = delivery::wait(pipe.to, Output::Complete, delivered).await {
             self.router.log.error(Event::StreamClosed, self.up.to.address, &err, Some(self.up.from.address));

@@ -6,7 +6,9 @@ use std::rc::Rc;
 use tokio::net::TcpStream;
 
 use super::admission::{Admission, Route, WORK_LIMIT};
+use super::greeting::Peer;
 use super::group::Phase;
+use super::settings::Protocol;
 use super::slots::Slot;
 use super::socket::Socket;
 use crate::backoff::sleep;
@@ -35,17 +37,31 @@ pub(super) enum Cut {
     DiscardLimit,
 }
 
+/// The leader that a standby has greeted, and the protocol that it has asked for.
+#[derive(Debug)]
+pub(super) struct Greeted {
+    pub(super) peer: Peer,
+    pub(super) protocol: Protocol,
+}
+
 /// An outgoing connection that a leader has admitted.
 #[derive(Debug)]
 pub(super) struct Upstream {
     pub(super) socket: Rc<Socket>,
     pub(super) admission: Rc<Admission>,
+    /// `None` for a connection to the local app.
+    pub(super) greeted: Option<Rc<Greeted>>,
 }
 
 impl Upstream {
     pub(super) fn new(stream: TcpStream, address: SocketAddr, slot: Slot, admission: Rc<Admission>) -> Self {
         let socket = Socket::new(stream, address, slot, Some(Rc::clone(&admission)));
-        Self { socket: Rc::new(socket), admission }
+        Self { socket: Rc::new(socket), admission, greeted: None }
+    }
+
+    /// Returns the protocol of a connection to the leader's peer port. With `tcp`, the app itself answers on it.
+    pub(super) fn peer_protocol(&self) -> Option<Protocol> {
+        self.greeted.as_ref().map(|greeted| greeted.protocol)
     }
 
     /// Waits until a step-down or a shutdown has begun.

@@ -78,7 +78,22 @@ impl Exchange<'_> {
 
     /// Returns true if a part of the request has not been written yet.
     pub(super) fn is_uploading(&self) -> bool {
-        !matches!(self.upload.get(), Some(BodyEnd::Complete)) || self.server.wire.has_unsent_bytes()
+        !self.is_request_received() || self.server.wire.has_unsent_bytes()
+    }
+
+    /// Returns true if the client has no part of the request left to send.
+    pub(super) fn is_request_received(&self) -> bool {
+        matches!(self.upload.get(), Some(BodyEnd::Complete))
+    }
+
+    /// Waits for the end of the request's body, for at most `limit`.
+    pub(super) async fn await_request(&self, limit: Duration) {
+        tokio::select! {
+            biased;
+            _ = self.upload.wait() => {}
+            _ = self.server.upstream.cut() => {}
+            () = sleep(limit) => {}
+        }
     }
 
     /// Passes on the rest of a request after its response, because an app may go on reading.

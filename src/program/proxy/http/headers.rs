@@ -8,9 +8,15 @@ use hyper::header::{
 };
 use hyper::{Method, Request, Response, StatusCode, Version};
 
+use crate::program::proxy::settings::ForwardedFor;
+
+pub(super) const ERROR: HeaderName = HeaderName::from_static("redleader-error");
 pub(super) const TOKEN: HeaderName = HeaderName::from_static("redleader-token");
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const HOP_BY_HOP: [&str; 6] = ["connection", "keep-alive", "proxy-connection", "te", "upgrade", "http2-settings"];
+/// The option in `Connection` with which a leader tells a standby that its `close` is the app's. The app cannot set it,
+/// because that header is never passed on.
+const CLOSED_BY_APP: &str = "redleader-app-closing";
 /// The spellings that CGI and WSGI servers would mistake for the proxy's own headers.
 const ALIASES: [&str; 4] = ["redleader_token", "x_forwarded_for", "x_forwarded-for", "x-forwarded_for"];
 
@@ -40,7 +46,7 @@ pub(super) fn validate<B>(request: &Request<B>) -> Result<(), InvalidRequest> {
 }
 
 /// Prepares a request for the next hop. `client` is its sender's address, unless another replica has added that.
-pub(super) fn prepare_request<B>(request: &mut Request<B>, client: Option<&HeaderValue>) {
+pub(super) fn prepare_request<B>(request: &mut Request<B>, client: Option<&HeaderValue>, forwarded_for: ForwardedFor) {
     let headers = request.headers_mut();
     if has_listed_header(headers) {
         replace_hop_by_hop_of_request(headers);
@@ -55,6 +61,7 @@ pub(super) fn prepare_request<B>(request: &mut Request<B>, client: Option<&Heade
         Entry::Vacant(entry) => {
             entry.insert(client.clone());
         }
+        Entry::Occupied(_) if forwarded_for == ForwardedFor::Keep => {}
         Entry::Occupied(mut entry) => {
             let all: Vec<&[u8]> = entry.iter().chain([client]).map(AsRef::as_ref).collect();
             let joined = HeaderValue::try_from(all.join(&b", "[..]));
@@ -98,6 +105,22 @@ pub(super) fn prepare_response<B>(response: &mut Response<B>) {
 /// hyper would then send HTTP/1.0 too, which has no chunked bodies.
 pub(super) fn is_last_response<B>(response: &Response<B>) -> bool {
     response.version() == Version::HTTP_10 || has_item(response.headers(), CONNECTION, "close")
+}
+
+/// Returns true if the app's response would make a directly connected client stop its upload.
+pub(super) fn is_closing<B>(response: &Response<B>) -> bool {
+    let has_option = |option| has_item(response.headers(), CONNECTION, option);
+    has_option("close") || response.version() == Version::HTTP_10 && !has_option("keep-alive")
+}
+
+/// Like [`is_closing`], for a response from the leader's proxy. Up to 0.6.0, that adds `close` to every early response.
+pub(super) fn is_closing_at_leader<B>(response: &Response<B>) -> bool {
+    let headers = response.headers();
+    has_item(headers, CONNECTION, CLOSED_BY_APP) || headers.contains_key(ERROR) && is_closing(response)
+}
+
+pub(super) fn announce_close_by_app(headers: &mut HeaderMap) {
+    headers.append(CONNECTION, HeaderValue::from_static(CLOSED_BY_APP));
 }
 
 pub(super) fn announce_close(headers: &mut HeaderMap) {
@@ -171,7 +194,7 @@ mod tests {
     #[track_caller]
     fn assert_request_becomes(received: &[&str], sent: &[&str]) {
         let mut request = request(received);
-        prepare_request(&mut request, None);
+        prepare_request(&mut request, None, ForwardedFor::Append);
         assert_eq!(*request.headers(), header_map(sent));
     }
 
@@ -223,7 +246,7 @@ mod tests {
         assert_request_becomes(&["Redleader_Token: 1", "X_Forwarded_For: 192.0.2.1"], &[]);
         assert_request_becomes(&["Trailer: X-Sum, redleader-token"], &[]);
         let mut forwarded = request(&["X-Forwarded-For: 192.0.2.1", "X-Forwarded-For: 192.0.2.2"]);
-        prepare_request(&mut forwarded, Some(&HeaderValue::from_static("10.0.0.7")));
+        prepare_request(&mut forwarded, Some(&HeaderValue::from_static("10.0.0.7")), ForwardedFor::Append);
         assert_eq!(*forwarded.headers(), header_map(&["X-Forwarded-For: 192.0.2.1, 192.0.2.2, 10.0.0.7"]));
     }
 

@@ -6,6 +6,8 @@
 //!
 //! A leader that steps down revokes a standing admission with an interim response. An idle standby then closes the
 //! connection, and one that has already sent its request skips that response, and gets the real one.
+//!
+//! A standby whose own port is `tcp` knows nothing of this, so the gate admits each of its later requests on arrival.
 
 use std::rc::Rc;
 
@@ -21,12 +23,12 @@ use super::outgoing::Outgoing;
 use super::wire::Wire;
 use crate::backoff::sleep;
 use crate::clock;
-use crate::program::proxy::admission::Admission;
+use crate::program::proxy::admission::{Admission, WORK_LIMIT};
 use crate::program::proxy::failure::{Cause, Failure, describe};
 use crate::program::proxy::gate::GateError;
 use crate::program::proxy::greeting::ANSWER_LIMIT;
 use crate::program::proxy::router::Router;
-use crate::program::proxy::settings::Port;
+use crate::program::proxy::settings::{Port, Protocol};
 use crate::program::proxy::status::Status;
 use crate::program::proxy::upstream::Upstream;
 use redleader_core::reply::Token;
@@ -81,6 +83,8 @@ pub(super) fn is_admission_request<B>(request: &Request<B>) -> bool {
 pub(super) struct PeerAdmission {
     /// The leadership that has answered the greeting. The caller knows no other.
     token: Token,
+    /// The protocol of the caller's own port.
+    protocol: Protocol,
     state: State,
 }
 
@@ -101,8 +105,8 @@ enum State {
 }
 
 impl PeerAdmission {
-    pub(super) fn new(upstream: Upstream) -> Self {
-        Self { token: upstream.admission.token, state: State::Admitted(upstream) }
+    pub(super) fn new(upstream: Upstream, protocol: Protocol) -> Self {
+        Self { token: upstream.admission.token, protocol, state: State::Admitted(upstream) }
     }
 
     /// Admits the caller's next request, unless this leadership has begun to end.
@@ -189,7 +193,10 @@ impl PeerAdmission {
 
     /// Keeps a connection to the app, and with it the admission, for the caller's next request.
     pub(super) fn keep(&mut self, kept: Kept) {
-        self.state = State::Standing(kept);
+        // The revocation would reach the client of a `tcp` port.
+        if self.protocol == Protocol::Http {
+            self.state = State::Standing(kept);
+        }
     }
 
     /// Closes the unused connection to the app when it has waited for too long. Returns at once if there is none.
@@ -202,9 +209,15 @@ impl PeerAdmission {
         match &mut self.state {
             State::Revoked(kept) => kept.revocation_expired().await,
             State::Admitted(upstream) | State::Reusing(Outgoing { upstream, .. }) => {
+                // A `tcp` port greets the leader for each connection, even if its client has no request yet.
+                let stayed_unused = async {
+                    upstream.draining().await;
+                    sleep(WORK_LIMIT).await;
+                };
                 // The caller cannot send its request elsewhere any more, so a step-down waits for it.
                 tokio::select! {
                     _ = upstream.cut() => {}
+                    () = stayed_unused, if self.protocol == Protocol::Tcp => {}
                     () = sleep(HEAD_LIMIT) => {}
                 }
             }

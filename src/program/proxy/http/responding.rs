@@ -3,6 +3,7 @@
 
 use std::error::Error;
 use std::rc::Rc;
+use std::time::Duration;
 
 use http_body_util::Either;
 use hyper::body::{Bytes, Incoming};
@@ -23,8 +24,13 @@ use crate::program::proxy::failure::{Cause, Failure, describe};
 use crate::program::proxy::group::Phase;
 use crate::program::proxy::log::Event;
 use crate::program::proxy::router::Router;
-use crate::program::proxy::settings::Port;
+use crate::program::proxy::settings::{Port, Protocol};
+use crate::program::proxy::socket::Socket;
 use crate::program::proxy::upstream::{Cut, Upstream};
+
+/// The time for which a response that should be its connection's last waits for the rest of the request. It exceeds the
+/// interval of a busy connection in `pace`, so a standby that has waited this long asks before its next request.
+const UPLOAD_WAIT: Duration = Duration::from_millis(50);
 
 /// The way in which the accepted connection has to end.
 #[derive(Debug)]
@@ -56,6 +62,14 @@ pub(super) enum Origin {
     Replica,
 }
 
+impl Origin {
+    /// Creates the origin of a client's connection that has just been accepted.
+    pub(super) fn client(socket: &Socket) -> Self {
+        let address = HeaderValue::try_from(socket.address.ip().to_string()).expect("an IP address is a header value");
+        Self::Client { address, accepted_at: clock::now() }
+    }
+}
+
 /// The parts of a session that respond to a request.
 pub(super) struct Responder<'a> {
     pub(super) router: &'a Router,
@@ -75,13 +89,23 @@ impl Responder<'_> {
     ) -> After {
         let exchange = sent.exchange(self.client);
         let is_early = exchange.is_uploading();
-        let is_last = headers::is_last_response(&response);
+        // The leader's `tcp` port admits a connection, and could not admit another request on it.
+        let is_last =
+            headers::is_last_response(&response) || sent.outgoing.upstream.peer_protocol() == Some(Protocol::Tcp);
+        let is_upload_rejected = is_early && is_closed_by_app(&sent, &response);
         let stage = if headers::is_event_stream(response.headers()) { Stage::EventStream } else { Stage::Body };
         headers::prepare_response(&mut response);
         let is_reusable = !is_early && !is_last && sent.version == Version::HTTP_11;
-        // A client should stop an upload that the app will not read.
-        if is_early && is_last || self.should_reconnect(&sent, is_reusable) {
+        let should_reconnect = self.should_reconnect(&sent, is_reusable);
+        if should_reconnect && !is_upload_rejected && !exchange.is_request_received() {
+            Box::pin(exchange.await_request(UPLOAD_WAIT)).await;
+        }
+        // `Connection: close` makes curl and Node.js stop an upload, and report success. Only the app may ask for that.
+        if is_upload_rejected || should_reconnect && exchange.is_request_received() {
             headers::announce_close(response.headers_mut());
+        }
+        if is_upload_rejected && matches!(self.origin, Origin::Replica) {
+            headers::announce_close_by_app(response.headers_mut());
         }
         let mut response = response.map(Relayed::new);
         response.body_mut().send_to(self.client);
@@ -100,6 +124,8 @@ impl Responder<'_> {
         }
         if is_early {
             return match exchange.finish_upload().await {
+                // A client that is never idle would otherwise stay until the exit cuts one of its uploads.
+                Ok(Upload::Finished) if self.is_stopping_for_client() => After::End(Ending::Linger),
                 Ok(Upload::Finished) => After::KeepAlive,
                 Ok(Upload::GivenUp) => After::End(Ending::Linger),
                 Err(cut) => {
@@ -125,6 +151,10 @@ impl Responder<'_> {
         };
         // A new connection takes a client to the leader, or gives a waiting client its turn.
         is_ending || needs_new_route || self.router.slots.is_contended()
+    }
+
+    fn is_stopping_for_client(&self) -> bool {
+        matches!(self.origin, Origin::Client { .. }) && self.router.accepted.phase() != Phase::Open
     }
 
     /// Passes on a 101, after which the connection is a stream.
@@ -225,6 +255,11 @@ impl Responder<'_> {
     fn count_as_passed_on(&self, sent: &Sent) {
         self.router.context.metrics.requests(sent.outgoing.upstream.admission.outcome()).inc();
     }
+}
+
+/// Returns true if the app has announced that it closes its connection after this response.
+fn is_closed_by_app(sent: &Sent, response: &Response<Incoming>) -> bool {
+    if sent.is_answered_by_replica() { headers::is_closing_at_leader(response) } else { headers::is_closing(response) }
 }
 
 const fn like_the_app(close: Close) -> After {

@@ -89,7 +89,7 @@ pub(super) fn own(cause: Cause) -> Response {
     };
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-    headers.insert("redleader-error", HeaderValue::from_static(cause.as_str()));
+    headers.insert(headers::ERROR, HeaderValue::from_static(cause.as_str()));
     headers::announce_close(headers);
     response
 }

@@ -19,7 +19,7 @@ use crate::clock;
 use crate::program::proxy::admission::Route;
 use crate::program::proxy::failure::{Cause, Failure, describe};
 use crate::program::proxy::router::{MAX_PAUSE, MIN_PAUSE, Router};
-use crate::program::proxy::settings::Port;
+use crate::program::proxy::settings::{Port, Protocol};
 
 /// The head of the response to a request that was sent, or the reason why there is none.
 pub(super) type Head = Result<Response<Incoming>, Interruption>;
@@ -42,6 +42,11 @@ impl Sent {
 
     pub(super) fn is_forwarded(&self) -> bool {
         matches!(self.outgoing.upstream.admission.route, Route::Leader(_))
+    }
+
+    /// Returns true if the leader's proxy has written the response's head, and not the app itself.
+    pub(super) fn is_answered_by_replica(&self) -> bool {
+        self.outgoing.upstream.peer_protocol() == Some(Protocol::Http)
     }
 
     /// Returns the failure of a request that the app may have received.

@@ -110,8 +110,9 @@ impl Session<'_> {
     }
 
     async fn serve(&mut self, received: Received) -> After {
+        let is_replica = matches!(self.origin, Origin::Replica);
         let peer = match &mut self.source {
-            Source::Peer(peer) if peer::is_admission_request(&received.request) => peer,
+            Source::Peer(peer) if is_replica && peer::is_admission_request(&received.request) => peer,
             Source::Peer(_) | Source::Router(_) => return self.pass_on(received).await,
         };
         let reply = received.reply;
@@ -135,14 +136,14 @@ impl Session<'_> {
             Origin::Client { address, .. } => Some(address),
             Origin::Replica => None,
         };
-        headers::prepare_request(&mut request, client_address);
+        headers::prepare_request(&mut request, client_address, router.context.settings.forwarded_for);
         let may_upgrade = request.headers().contains_key(UPGRADE);
         let sender = Sender { router, client, port, source: &mut self.source };
         let (sent, head) = match sender.send(request).await {
             Ok(sent) => sent,
             Err(failure) => return responder.fail(&failure, reply),
         };
-        if let Some(close) = head.as_ref().ok().filter(|_| sent.is_forwarded()).and_then(Close::reported_in) {
+        if let Some(close) = head.as_ref().ok().filter(|_| sent.is_answered_by_replica()).and_then(Close::reported_in) {
             return responder.pass_on_close(&sent.lost("the app has closed a reused connection"), close, reply);
         }
         match head {

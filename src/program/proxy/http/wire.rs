@@ -112,7 +112,7 @@ struct Reader(Rc<Wire>);
 impl AsyncRead for Reader {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let wire = &self.0;
-        let read = ready!(wire.socket.poll_read(cx, buffer));
+        let read = ready!(wire.socket.poll_read_http(cx, buffer));
         // `Take` passes an empty buffer.
         if buffer.filled().is_empty() {
             wire.has_input_ended.set(true);

@@ -12,7 +12,7 @@ use crate::backoff::{Backoff, sleep};
 use crate::clock::{self, Moment};
 use crate::program::proxy::failure::{Cause, Failure};
 use crate::program::proxy::log::Event;
-use crate::program::proxy::queue::{Queue, Turn};
+use crate::program::proxy::queue::{Position, Queue, Turn};
 use crate::program::proxy::settings::{Port, Protocol};
 use crate::program::proxy::socket::Socket;
 use crate::program::proxy::upstream::Upstream;
@@ -55,10 +55,12 @@ impl Router {
 
     async fn hold(&self, port: Port, client: &Socket, since: Moment, queue: &Queue) -> Result<Upstream, Failure> {
         let _held = Held::new(self, since);
+        let position = queue.join();
+        let is_abandoned = || is_abandoned(client, port.protocol, &position);
         let left = async {
             client.closed().await;
-            if !has_left(client, port.protocol) {
-                pending::<()>().await;
+            while !is_abandoned() {
+                queue.failure_changed().await;
             }
         };
         let admitted = tokio::select! {
@@ -66,11 +68,11 @@ impl Router {
             () = left => None,
             () = queue.expired(since, self.context.hold) => return Err(queue.last_failure()),
             never = self.log_long_hold(queue, client, since) => match never {},
-            upstream = self.await_admission(port, queue) => Some(upstream),
+            upstream = self.await_admission(port, queue, &position) => Some(upstream),
         };
         // The log keeps the error that made the client wait.
         let gone = || Failure { cause: Cause::ClientGone, ..queue.last_failure() };
-        admitted.filter(|_| !has_left(client, port.protocol)).ok_or_else(gone)
+        admitted.filter(|_| !is_abandoned()).ok_or_else(gone)
     }
 
     async fn log_long_hold(&self, queue: &Queue, client: &Socket, since: Moment) -> Infallible {
@@ -79,8 +81,7 @@ impl Router {
         pending().await
     }
 
-    async fn await_admission(&self, port: Port, queue: &Queue) -> Upstream {
-        let position = queue.join();
+    async fn await_admission(&self, port: Port, queue: &Queue, position: &Position<'_>) -> Upstream {
         let upstream = loop {
             match position.turn().await {
                 Turn::Probe => break self.probe(port, queue).await,
@@ -111,10 +112,11 @@ impl Router {
 }
 
 /// Returns true if a held request should be dropped, because its client has closed the connection.
-fn has_left(client: &Socket, protocol: Protocol) -> bool {
+fn is_abandoned(client: &Socket, protocol: Protocol, position: &Position<'_>) -> bool {
     match protocol {
-        // The client has probably given up, and may send the request again.
-        Protocol::Http => client.is_closed(),
+        // In an outage, the client has probably given up, and may send the request again. Without the proxy, a full
+        // backlog would only have delayed its connection, so a client that expects no response relies on the delivery.
+        Protocol::Http => !position.is_delayed_only_by_backlog() && client.is_closed(),
         // Many protocols expect no answer, and the client considers its bytes delivered.
         Protocol::Tcp => client.is_closed() && client.unread_bytes() == 0,
     }
