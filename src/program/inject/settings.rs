@@ -32,7 +32,7 @@ const SOME_NAME: &str = "name";
 /// The chart's grace: the time for a readiness probe, and for its result to reach every Kubernetes node.
 const GRACE: Duration = Duration::from_secs(3);
 
-/// The time for which open requests delay the app's stop signal, and with it all new requests. They continue afterwards.
+/// The time for which open requests delay the app's stop signal, and so all new requests. They continue afterwards.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the port of a listen address that the user has set. The validation reports an invalid one.
