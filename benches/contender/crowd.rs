@@ -1,5 +1,5 @@
-//! Several candidates that take turns holding one lock. `tests/programs/go-redsync/crowd.go` does the same with go-redsync. Both
-//! print `released` and `won`, each with the boot time in microseconds.
+//! Several candidates that take turns holding one lock. `tests/programs/go-redsync/crowd.go` does the same with
+//! go-redsync. Both print `released` and `won`, each with the boot time in microseconds.
 
 use std::future::pending;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The line protocol between the benchmark and each side. The Go peer implements it too (`tests/programs/go-redsync/side.go`).
+//! The line protocol between the benchmark and each side. The Go peer implements it too
+//! (`tests/programs/go-redsync/side.go`).
 //!
 //! ```text
 //! take MILLISECONDS       lock and unlock repeatedly for this time, and at least once

@@ -25,7 +25,8 @@ pub struct ContainerLog {
 }
 
 impl ContainerLog {
-    /// Returns the requests that a server in `tests/programs/apps` has logged. A process wrapper writes to the same log.
+    /// Returns the requests that a server in `tests/programs/apps` has logged. A process wrapper writes to the same
+    /// log.
     pub fn executions(&self) -> Vec<Execution> {
         let lines = self.lines.iter().filter(|line| line.starts_with("start ") || line.starts_with("end "));
         executions::parse(&self.pod, lines)

@@ -12,7 +12,8 @@ const BUILD_TIMEOUT: Duration = Duration::from_mins(10);
 /// With these flags Go shares the compiled standard library with the other Go programs of the tests.
 const GO_FLAGS: [&str; 3] = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false"];
 
-/// Returns the command that runs a file in `tests/programs/apps`, or for `proxy-app MODE` the program in `tests/programs/proxy-app`.
+/// Returns the command that runs a file in `tests/programs/apps`, or for `proxy-app MODE` the program in
+/// `tests/programs/proxy-app`.
 pub fn program(file: &str) -> Command {
     if let Some(mode) = file.strip_prefix("proxy-app ") {
         let mut command = Command::new(installed("proxy-app/app"));

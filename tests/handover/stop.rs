@@ -16,7 +16,8 @@ const SIGNALLING_THE_REST: &str = "signalling the remaining processes";
 const FROM_PARENT: &str = "signal SIGTERM from parent";
 const FROM_OTHER: &str = "signal SIGTERM from other";
 
-/// Returns the command line of `tests/programs/apps/store.py`. It names Debian's Python, because `python3` may be a script.
+/// Returns the command line of `tests/programs/apps/store.py`. It names Debian's Python, because `python3` may be a
+/// script.
 fn store(address: &str, destination: &Path, save_ms: u64) -> Vec<String> {
     let script = repository().join("tests/programs/apps/store.py");
     let [script, destination] = [&script, destination].map(|path| path.to_str().unwrap());

@@ -120,8 +120,8 @@ impl HttpClient {
         Ok(response)
     }
 
-    /// Posts `size` bytes to a server in `tests/programs/apps`, which works on them for `ms` milliseconds. Returns an error
-    /// unless the server confirms this ID and the whole body.
+    /// Posts `size` bytes to a server in `tests/programs/apps`, which works on them for `ms` milliseconds. Returns an
+    /// error unless the server confirms this ID and the whole body.
     pub fn post_work(&mut self, id: u64, ms: u64, size: usize) -> Result<(), String> {
         let response = self.request("POST", &format!("/?id={id}&ms={ms}"), "", &"x".repeat(size));
         let Response { status, body, .. } = response.map_err(|err| err.to_string())?;

@@ -34,7 +34,8 @@ pub fn boot_micros() -> u64 {
     clock::now().as_micros()
 }
 
-/// Returns the microseconds on the wall clock, which is the only clock that all languages in `tests/programs/apps` share.
+/// Returns the microseconds on the wall clock, which is the only clock that all languages in `tests/programs/apps`
+/// share.
 #[expect(clippy::disallowed_methods, reason = "the apps log this clock")]
 pub fn wall_micros() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_micros().try_into().unwrap()

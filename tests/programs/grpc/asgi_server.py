@@ -1,4 +1,7 @@
-"""The hypercorn version of `app work` in tests/programs/proxy-app, without a gRPC library. Usage: asgi_server.py ADDRESS"""
+"""The hypercorn version of `app work` in tests/programs/proxy-app, without a gRPC library.
+
+Usage: asgi_server.py ADDRESS
+"""
 
 import asyncio
 import sys

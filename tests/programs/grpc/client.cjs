@@ -1,4 +1,5 @@
-// The Node.js version of `app call` in tests/programs/proxy-app. Usage: client.cjs keep|cancel|expire|unpadded ADDRESS…
+// The Node.js version of `app call` in tests/programs/proxy-app.
+// Usage: client.cjs keep|cancel|expire|unpadded ADDRESS…
 // With `expire`, one more caller makes calls that have a deadline of 0.5 s and take 1.2 s.
 // With `unpadded`, no call has large metadata.
 // It is a CommonJS module, because only `require` finds a library through NODE_PATH.

@@ -55,8 +55,8 @@ func serveWork(address string) error {
 
 // callWork runs three callers on one channel to each address, without a retry policy, until it is killed.
 //
-// It prints "ID STATUS ERROR" for each call, as tests/programs/apps/client.go does. An ID begins with "go.ROUTE.", where ROUTE
-// is the index of the address.
+// It prints "ID STATUS ERROR" for each call, as tests/programs/apps/client.go does. An ID begins with "go.ROUTE.",
+// where ROUTE is the index of the address.
 func callWork(cancels bool, addresses []string) {
 	for route, address := range addresses {
 		plaintext := grpc.WithTransportCredentials(insecure.NewCredentials())
