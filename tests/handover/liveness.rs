@@ -128,7 +128,12 @@ fn a_hung_check_delays_no_extend_gets_no_settings_and_is_killed_at_the_step_down
     let environment = read("check.env").unwrap();
     assert!(environment.contains("OWN=kept") && !environment.contains("REDLEADER_"), "{environment}");
 
+    let extends = || a.sidecar.metric("extend_attempts_total", &[("outcome", "ok")]);
+    let before = extends();
     stays_true("the replica leads", Duration::from_millis(2 * template.ttl), || a.sidecar.leads() && process.exists());
+    // Eight extends are due in two TTLs. Each is scheduled from the one before, so their delays add up.
+    let count = extends() - before;
+    assert!(count >= 7.0, "only {count} extends while the check hung");
     a.resign();
     eventually("the check's processes are gone", SOON, || (!process.exists()).then_some(()));
 }

@@ -1,8 +1,8 @@
 //! Rules for the source text.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use crate::source::{code, files_under, has_word, lines_without_comments, sources};
+use crate::source::{code, files_under, lines_without_comments, sources, strip_comments};
 
 /// The maximum number of code lines in one file, so that it can be read as a whole.
 const LINES: usize = 450;
@@ -56,11 +56,11 @@ fn tests_sleep_in_one_place() {
 }
 
 /// Returns the source files of the public library API.
-fn library() -> Vec<std::path::PathBuf> {
-    let directories = ["src/redsync", "src/election", "src/backend/redis/list.rs"];
+fn library() -> Vec<PathBuf> {
+    let modules = ["src/redsync", "src/election", "src/backend/redis/list"];
     files_under("src", "rs")
         .into_iter()
-        .filter(|file| directories.iter().any(|directory| file.starts_with(directory)))
+        .filter(|file| modules.iter().any(|module| file.with_extension("").starts_with(module)))
         .collect()
 }
 
@@ -80,15 +80,83 @@ fn public_enums_are_non_exhaustive() {
     assert!(count >= 3, "found only {count} public enums, expected at least 3");
 }
 
+/// The files outside [`library`] whose items the library exports too.
+const EXPORTED: [&str; 5] =
+    ["src/clock.rs", "src/driver/error.rs", "src/driver/history.rs", "src/driver/watch.rs", "src/backend/redis/url.rs"];
+
 #[test]
 fn the_library_exposes_no_redis_or_tokio_types() {
-    let foreign = ["oneshot", "mpsc", "JoinHandle", "Handle", "Notify", "Cmd", "RedisError", "Pipeline"];
-    for file in library() {
-        for (number, line) in code(&file).into_iter().filter(|(_, line)| line.starts_with("pub ")) {
-            let named = foreign.iter().find(|name| has_word(&line, name));
-            let shown =
-                line.contains("tokio::") || line.contains("watch::") || line.contains("redis::") || named.is_some();
-            assert!(!shown, "{}:{number}: {line}", file.display());
-        }
+    for file in library().into_iter().chain(EXPORTED.map(PathBuf::from)) {
+        let exposing = exposing_foreign_types(&code(&file));
+        assert!(exposing.is_empty(), "{}: {exposing:#?}", file.display());
     }
+}
+
+#[test]
+fn a_foreign_type_is_found_in_any_line_of_a_declaration() {
+    let count =
+        |text| exposing_foreign_types(&strip_comments(&format!("use tokio::sync::{{\nNotify,\n}};\n{text}"))).len();
+    for exposing in [
+        "pub fn f(\na: u8,\nb: tokio::time::Instant,\n) {\n}",
+        "pub fn f<T>(t: T)\nwhere\nT: Send,\nT: redis::FromRedisValue,\n{\n}",
+        "pub struct S {\npub field: Map<\nu8,\nNotify,\n>,\n}",
+        "pub struct S(pub Notify);",
+        "pub enum E {\nA { a: u8 },\nB(Notify),\n}",
+        "pub trait T {\nfn f();\nfn g() -> Notify;\n}",
+    ] {
+        assert_eq!(count(exposing), 1, "{exposing}");
+    }
+    for hiding in [
+        "pub fn f() {\nNotify::new();\n}",
+        "pub struct S {\npub a: u8,\nb: Notify,\n}",
+        "pub struct S(Notify);",
+        "pub use crate::backend::redis::url;",
+    ] {
+        assert_eq!(count(hiding), 0, "{hiding}");
+    }
+}
+
+/// Returns the public declarations that name an item of tokio or redis, by its path or as the file imports it.
+fn exposing_foreign_types(lines: &[(usize, String)]) -> Vec<String> {
+    let imports = [declarations(lines, "use tokio::"), declarations(lines, "use redis::")].concat();
+    let paths = imports.iter().flat_map(|import| import.split(['{', '}', ',', ';']));
+    let imported: Vec<&str> = paths.filter_map(|path| path.trim().rsplit([':', ' ']).next()).collect();
+    let is_foreign = |name: &str| {
+        let first = name.split("::").next().unwrap();
+        let is_imported = !first.is_empty() && first != "self" && imported.contains(&first);
+        is_imported || name.starts_with("tokio::") || name.starts_with("redis::")
+    };
+    let is_opaque =
+        |text: &str| text.starts_with("pub struct ") && text.ends_with(");") && text.matches("pub ").count() == 1;
+    let mut public = declarations(lines, "pub ");
+    public.retain(|text| !is_opaque(text));
+    public.retain(|text| text.split(|ch: char| !ch.is_alphanumeric() && !"_:".contains(ch)).any(is_foreign));
+    public
+}
+
+/// Returns each declaration that begins with `start` as one line, without the body of a function or struct.
+fn declarations(lines: &[(usize, String)], start: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    for first in (0..lines.len()).filter(|at| lines[*at].1.starts_with(start)) {
+        let mut text = String::new();
+        for (_, line) in &lines[first..] {
+            text.push_str(line);
+            if is_complete(&text) {
+                break;
+            }
+            text.push(' ');
+        }
+        found.push(text);
+    }
+    found
+}
+
+/// Returns true if a declaration ends here.
+fn is_complete(text: &str) -> bool {
+    let is_closed = |open, close| text.matches(open).count() == text.replace("->", "").matches(close).count();
+    if ["use ", "pub use ", "pub enum ", "pub trait "].iter().any(|start| text.starts_with(start)) {
+        return text.ends_with(['}', ';']) && is_closed('{', '}');
+    }
+    let is_field = text.split(' ').nth(1).is_some_and(|name| name.ends_with(':'));
+    if is_field { is_closed('<', '>') && is_closed('(', ')') } else { text.ends_with(['{', '}', ';']) }
 }

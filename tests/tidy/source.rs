@@ -99,17 +99,10 @@ pub fn without_tests(lines: Vec<(usize, String)>) -> Vec<(usize, String)> {
     kept
 }
 
-pub fn has_word(line: &str, word: &str) -> bool {
-    let is_part = |ch: char| ch.is_alphanumeric() || ch == '_';
-    line.match_indices(word)
-        .any(|(at, _)| !line[..at].ends_with(is_part) && !line[at + word.len()..].starts_with(is_part))
-}
-
 #[test]
 fn comments_and_tests_are_not_counted_as_code() {
     let text = "//! doc\nuse a; // tokio\n/* tokio\ntokio */ fn f() {\n\"// tokio\"\n}\n\n#[cfg(test)]\nmod far;\n\
                 mod near;\n#[cfg(test)]\nmod tests {\n    use tokio;\n}\n";
     let kept: Vec<String> = without_tests(strip_comments(text)).into_iter().map(|(_, line)| line).collect();
     assert_eq!(kept, ["use a;", "fn f() {", "\"// tokio\"", "}", "mod near;"]);
-    assert!(has_word("use rand::x", "rand") && !has_word("operand", "rand") && !has_word("rand_seed", "rand"));
 }

@@ -16,6 +16,8 @@ const HANDLING_PARENT: &[&str] = &["/usr/bin/python3", "-c", PARENT, "handle"];
 const IGNORING_PARENT: &[&str] = &["/usr/bin/python3", "-c", PARENT, "ignore"];
 /// A stop timeout whose half outlasts every wait of a test, and a grace period that suffices on a busy host.
 const NEVER_HALFWAY: &[&str] = &["--stop-timeout", "10m", "--ttl", "6s", "--grace", "2s"];
+/// The extend interval of [`NEVER_HALFWAY`]. A stop that waits for the grace or the stop timeout takes longer.
+const DELAY_MS: u64 = 1500;
 
 /// A leader whose CMD runs the app as its child.
 struct Leader {
@@ -36,7 +38,10 @@ impl Leader {
 
     /// Stops the replica with SIGTERM, and returns the milliseconds until its exit.
     fn stop(&self) -> u64 {
-        stop(&self.replica)
+        let began = boot_ms();
+        self.replica.term();
+        assert_eq!(self.replica.wait_exit(SOON), 0);
+        self.replica.process().ended().unwrap().1 - began
     }
 
     fn partition(&self) {
@@ -53,13 +58,6 @@ impl Leader {
     fn assert_no_warning(&self) {
         assert!(self.replica.logged(SIGNALLING_THE_REST).is_empty());
     }
-}
-
-fn stop(replica: &Replica) -> u64 {
-    let began = boot_ms();
-    replica.term();
-    assert_eq!(replica.wait_exit(SOON), 0);
-    replica.process().ended().unwrap().1 - began
 }
 
 /// Without extends, this TTL would have expired before the halfway signal.
@@ -186,6 +184,7 @@ fn a_script_with_a_trap_stops_without_delay() {
         let took = leader.stop();
         leader.assert_saved_after(FROM_OTHER);
         wait_printed(&leader.replica, "cleaned", 1);
+        assert!(took < DELAY_MS, "{shell} stopped after {took} ms");
         figure(&format!("stop of a {shell} script with a trap"), &format!("{took} ms"));
     }
 }
@@ -210,9 +209,16 @@ fn mariadbd_safe_stops_cleanly_without_delay() {
     let replica = replica.child([script.to_str().unwrap()]).child(options.split(' ')).start();
     let log = || std::fs::read_to_string(directory.join("server.log")).unwrap_or_default();
     eventually("MariaDB is ready", SOON * 3, || log().contains("ready for connections").then_some(()));
-    let took = stop(&replica);
+    let began = boot_ms();
+    replica.term();
+    let signalled = eventually("MariaDB shuts down", SOON, || log().contains("Normal shutdown").then(boot_ms));
     // The server removes this file at the end of a clean shutdown.
-    assert!(!directory.join("pid").exists(), "{}", log());
+    let finished = eventually("MariaDB has shut down", SOON, || (!directory.join("pid").exists()).then(boot_ms));
+    assert_eq!(replica.wait_exit(SOON), 0);
     assert_eq!(log().matches("ready for connections").count(), 1, "{}", log());
-    figure("stop of mariadbd-safe", &format!("{took} ms"));
+    // The server's own shutdown depends on the disk, so only the time before and after it counts.
+    let ended = replica.process().ended().unwrap().1;
+    let delay = signalled - began + ended.saturating_sub(finished);
+    assert!(delay < DELAY_MS, "the stop took {delay} ms longer than the server's shutdown");
+    figure("stop of mariadbd-safe", &format!("{} ms", ended - began));
 }
