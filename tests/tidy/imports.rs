@@ -115,6 +115,16 @@ fn there_are_no_import_cycles() {
     assert!(rest.is_empty(), "import cycle:\n{}", rest.join("\n"));
 }
 
+#[test]
+fn the_library_does_not_import_from_the_program() {
+    let is_program = |path: &Module| path.starts_with(&["redleader", "program"].map(str::to_owned));
+    let mut importing = sources();
+    importing.retain(|file| paths_in(file, &module_of(file)).iter().any(is_program));
+    let (program, library): (Vec<_>, Vec<_>) = importing.iter().partition(|file| is_program(&module_of(file)));
+    assert!(!program.is_empty(), "no import found in src/program itself: the parser may be broken");
+    assert!(library.is_empty(), "these modules of the library import from `program`: {library:#?}");
+}
+
 /// Removes all files except those on a cycle or between two cycles.
 fn keep_cycles<T: Ord + Copy>(uses: &mut BTreeMap<T, BTreeSet<T>>) {
     // A file that imports no remaining file, or that none imports, is not on a cycle.
