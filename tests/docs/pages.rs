@@ -4,12 +4,14 @@ use std::path::{Path, PathBuf};
 
 use test_support::markdown::table;
 
-/// The pages that 0.4.0 or 0.5.0 name in help texts, errors, chart notes, values and alerts. An anchor is either
+/// The pages that 0.4.0 to 0.6.0 name in help texts, errors, chart notes, values and alerts. An anchor is either
 /// printed too, or is the section with the text that the message promises. Installed releases keep printing these.
 const PRINTED_BY_RELEASES: &[&str] = &[
     "deploy/README.md",
     "docs/concepts/protocol.md#safety-guarantee",
     "docs/concepts/timing.md#timers-and-defaults",
+    "docs/guides/app-failures.md#forms-of-a-check",
+    "docs/guides/existing-workloads.md#helm-4",
     "docs/guides/fencing.md",
     "docs/guides/helm-chart.md#choosing-a-mode",
     "docs/guides/high-availability.md#ingress-and-gateway-api",
@@ -26,14 +28,15 @@ const PRINTED_BY_RELEASES: &[&str] = &[
     "docs/reference/flags.md",
     "docs/reference/input-formats.md",
     "docs/reference/kubernetes-objects.md",
+    "docs/reference/log.md",
     "docs/reference/permissions.md#kubernetes-rbac-permissions",
     "docs/reference/permissions.md#redis-acl-permissions",
 ];
 
 /// The alerts of those releases, each of which names its runbook.
-const RELEASED_ALERTS: &str = "ClockRateSuspicious EvictionPolicyBad ExtendMarginLow Flapping HeldByAnotherElector \
-                               LeaderNotReady ListMismatch NoLeader NodeDown NodeQuarantined NotScraped ProxyFailing \
-                               PublishFailing QuorumAtRisk ReplicasGone TwoLeaders";
+const RELEASED_ALERTS: &str = "AppFailing ClockRateSuspicious EvictionPolicyBad ExtendMarginLow Flapping \
+                               HeldByAnotherElector LeaderNotReady ListMismatch NoLeader NodeDown NodeQuarantined \
+                               NotScraped ProxyFailing PublishFailing QuorumAtRisk ReplicasGone TwoLeaders";
 
 #[test]
 fn every_page_that_a_release_prints_exists() {
@@ -54,6 +57,35 @@ fn every_link_to_a_file_leads_somewhere() {
         }
     }
     assert!(broken.is_empty(), "{broken:#?}");
+}
+
+/// A path may start at the root or at the document. The name of a source file may omit its leading directories.
+#[test]
+fn every_path_in_backticks_exists() {
+    const DIRECTORIES: &str = ".ci .github benches charts crates deploy docs examples fuzz scripts src tests";
+    let files: Vec<PathBuf> = DIRECTORIES.split(' ').flat_map(|directory| files_under(directory.as_ref())).collect();
+    let mut checked = 0;
+    let mut stale = Vec::new();
+    // The changelog names the files of earlier releases.
+    for document in documents().into_iter().filter(|document| !document.ends_with("CHANGELOG.md")) {
+        let text = read(&document);
+        // `deploy/my-app…` is a Deployment in a kubectl command.
+        let words = words_in_backticks(&text).filter(|word| !word.contains('*') && !word.starts_with("deploy/my-app"));
+        for word in words {
+            let is_path = word.split_once('/').is_some_and(|(first, _)| DIRECTORIES.split(' ').any(|of| of == first));
+            let is_source = Path::new(word).extension().is_some_and(|of| of == "rs" || of == "tpl" || of == "py");
+            if !is_path && !is_source {
+                continue;
+            }
+            checked += 1;
+            let exists = Path::new(word).exists() || document.with_file_name(word).exists();
+            if !exists && !files.iter().any(|file| file.ends_with(word)) {
+                stale.push(format!("{}: {word}", document.display()));
+            }
+        }
+    }
+    assert!(checked > 100, "only {checked} paths found: the parser may be broken");
+    assert!(stale.is_empty(), "{stale:#?}");
 }
 
 #[test]
@@ -148,6 +180,21 @@ fn leads_somewhere(document: &Path, link: &str) -> bool {
     let target = if file.is_empty() { document.to_owned() } else { document.parent().unwrap().join(file) };
     let has_heading = || read(&target).lines().any(|line| line.starts_with('#') && anchor(line) == heading);
     target.exists() && (heading.is_empty() || has_heading())
+}
+
+/// Returns the words of a document's code blocks and inline code.
+fn words_in_backticks(text: &str) -> impl Iterator<Item = &str> {
+    let blocks = text.split("```").skip(1).step_by(2);
+    let prose = text.split("```").step_by(2).flat_map(str::lines);
+    let code = blocks.chain(prose.flat_map(|line| line.split('`').skip(1).step_by(2)));
+    code.flat_map(|code| code.split(|ch: char| ch.is_whitespace() || "\"'=(),;:#".contains(ch)))
+}
+
+/// Returns the files under a directory, without build output.
+fn files_under(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let sources = entries.filter(|path| !path.ends_with("target") && !path.ends_with("node_modules"));
+    sources.flat_map(|path| if path.is_dir() { files_under(&path) } else { vec![path] }).collect()
 }
 
 /// Returns the link anchor of a heading.
