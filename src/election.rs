@@ -45,6 +45,12 @@
 //! The library prints nothing. It reports elections, step-downs and Redis node errors through
 //! [`tracing`](https://docs.rs/tracing), with targets that begin with `redleader`. To see these events, which
 //! `docs/reference/log.md` lists, install a global subscriber, for example with `tracing_subscriber::fmt::init()`.
+//!
+//! # Source layout
+//!
+//! This module is only the API. The election loop is in `src/driver/event_loop.rs`, and the binary runs the same one.
+//! It feeds replies and the time to the state machine in `crates/core/src/state_machine.rs`, which decides when to
+//! acquire, extend and step down.
 
 mod backend;
 mod counts;

@@ -56,6 +56,12 @@
 //! The nodes must run Redis 5 or later, or Valkey. The user needs ACL permissions for `SET`, `GET`, `DEL`, `PEXPIRE`,
 //! `EVAL` and `INFO`, and for the key, which is the lock's name. All locks and elections of a process on the same nodes
 //! share one connection per node. The connections run on a background thread, so the locks work with any executor.
+//!
+//! # Source layout
+//!
+//! This module is a plain lock, and elections do not use it. The loop that extends a [`LockHolder`] is in
+//! `src/redsync/holder.rs`. The election loop is in `src/driver/event_loop.rs`, and its Redsync rounds are in the state
+//! machine in `crates/core/src/state_machine.rs`.
 
 mod attempt;
 mod bare_lock;
