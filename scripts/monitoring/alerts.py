@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from promql import LOCK, REDIS, per_lock, total
-from records import ALL, ELECTIONS, LATE_EXTENDS, LEADERS, LED, NODES, READY, SEEN, SIGNALS, SPARE, fresh
+from records import ALL, ELECTIONS, LATE_EXTENDS, LEADERS, LED, NODES, READY, SEEN, SIGNALS, SPARE, STARTED, fresh
 from states import NO_LEADER, NO_REPLICAS, OTHER_ELECTOR, TWO_LEADERS, above_quorum, in_state
 
 
@@ -63,6 +63,10 @@ def app_failures(window: str) -> str:
                f"  and ({failed}\n    or {exited} and ignoring (reason) redleader_proxy_connections)\n")
     # The chart rejects additional labels that a rule groups by, so `by (reason)` could break a user's values.
     return total(LOCK, f"sum without (reason) ({counted})")
+
+
+def restarts(window: str) -> str:
+    return total(LOCK, f"changes({STARTED}[{window}])")
 
 
 ALERTS = (
@@ -136,6 +140,18 @@ ALERTS = (
         description=f"The leaders of {FULL_NAME} stepped down at least {VALUE} times within an hour, because the app "
                     "hung, exited, started too slowly or failed a check. Handovers do not fix it. Get the cause and "
                     "the flag to change with `redleader doctor`, and read the app's log.",
+    ),
+    Alert(
+        comment="A wrapper that exits with its app takes its counters with it, so RedleaderAppFailing misses the "
+                "failures. A rollout that keeps the targets' labels restarts each replica once, so one replica has to "
+                "restart again. Hosts keep their labels in every rollout, and get one more restart.",
+        name="RedleaderReplicasRestarting",
+        expr=f"{restarts('1h')} > 2\nand {restarts('20m')} > 0\n"
+             f'and on ({LOCK}) (changes({STARTED}{{pod!=""}}[1h]) > 1\n  or changes({STARTED}[1h]) > 2)',
+        summary=f"The replicas of {NAME} keep restarting",
+        description=f"The replicas of {FULL_NAME} restarted at least {VALUE} times within an hour. A wrapped app "
+                    "probably keeps crashing or failing a check. Find the restarts with `kubectl get pods`, and their "
+                    "cause with `kubectl logs --previous`.",
     ),
     Alert(
         name="RedleaderExtendMarginLow",

@@ -119,7 +119,7 @@ def leadership() -> list[Visual]:
         stat(Panel(7, "Replicas by version", 6, 4, "The number of replicas that run each version."),
              {"{{version}}": total("version", versions)}, text="value_and_name"),
         bars(Panel(10, "Step-downs by reason", 12, 7, "Voluntary step-downs are blue. A replica that exits before its "
-                   "next scrape reports none."),
+                   "next scrape reports none, as is usual with --exit-on-failure."),
              {"{{reason}}": events("reason", "stepdowns_total")}, WARNING,
              overrides=[override("/^(shutdown|resign)$/", {"color": shades(HEALTHY)})]),
         bars(Panel(11, "Acquire attempts by outcome", 12, 7, "Completed attempts to acquire the lock. Purple outcomes "

@@ -23,6 +23,7 @@ LATE_EXTENDS = "namespace_lock:redleader_extends_late:ratio_rate5m"
 VOTES = "instance:redleader_votes:sum"
 NODES = "instance:redleader_nodes:count"
 SPARE = "namespace_lock:redleader_votes_to_spare:max"
+STARTED = "instance:redleader_started:timestamp"
 READY = "namespace_pod:redleader_ready:max"
 
 
@@ -86,6 +87,11 @@ RECORDS = (
         elections(f"changes({LATEST_TOKEN}[15m])", counted_elections(ALL, "15m")),
         "The larger of two exact counts. Tokens show the elections of replicas that crash and lose their counters. "
         "Counters show leaderships that begin and end between two scrapes.",
+    ),
+    Record(
+        STARTED,
+        "process_start_time_seconds + ignoring (lock) group_right () 0 * redleader_is_leader",
+        "The start of each replica's process, with the label of its lock. It shows restarts, which reset all counters.",
     ),
     Record(
         LATE_EXTENDS,

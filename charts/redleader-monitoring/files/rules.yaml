@@ -71,6 +71,11 @@ groups:
           max by (cluster, namespace, lock) (label_replace(changes(namespace_lock:redleader_fencing_token:max[15m]), "source", "token", "", "")
           or sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (changes(redleader_transitions_total{event="elected"}[15m]) - resets(redleader_transitions_total{event="elected"}[15m]))))
 
+      # The start of each replica's process, with the label of its lock. It shows restarts, which reset all counters.
+      - record: instance:redleader_started:timestamp
+        expr: |
+          process_start_time_seconds + ignoring (lock) group_right () 0 * redleader_is_leader
+
       # The fraction of extends that were confirmed with less than 30 % of the validity left.
       - record: namespace_lock:redleader_extends_late:ratio_rate5m
         expr: |
@@ -218,6 +223,24 @@ groups:
           description: >-
             The leaders of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} stepped down at least {{ $value }} times within an hour, because the app hung, exited, started too slowly or failed a check. Handovers do not fix it. Get the cause and the flag to change with `redleader doctor`, and read the app's log.
           runbook: docs/runbooks/RedleaderAppFailing.md in the source of redleader
+
+      # A wrapper that exits with its app takes its counters with it, so RedleaderAppFailing misses the failures. A
+      # rollout that keeps the targets' labels restarts each replica once, so one replica has to restart again. Hosts
+      # keep their labels in every rollout, and get one more restart.
+      - alert: RedleaderReplicasRestarting
+        expr: |
+          sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (changes(instance:redleader_started:timestamp[1h]))) > 2
+          and sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (changes(instance:redleader_started:timestamp[20m]))) > 0
+          and on (cluster, namespace, lock) (changes(instance:redleader_started:timestamp{pod!=""}[1h]) > 1
+            or changes(instance:redleader_started:timestamp[1h]) > 2)
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The replicas of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} keep restarting
+          description: >-
+            The replicas of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} restarted at least {{ $value }} times within an hour. A wrapped app probably keeps crashing or failing a check. Find the restarts with `kubectl get pods`, and their cause with `kubectl logs --previous`.
+          runbook: docs/runbooks/RedleaderReplicasRestarting.md in the source of redleader
 
       - alert: RedleaderExtendMarginLow
         expr: |

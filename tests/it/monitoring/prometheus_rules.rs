@@ -5,7 +5,7 @@
 //! the rules on them. The rules are also broken one at a time, and a scenario then has to fail.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 use test_support::{Output, TempDir, figure, promtool, run};
@@ -36,6 +36,8 @@ struct Pod {
     name: &'static str,
     leaderships: Vec<(u64, u64)>,
     alive: (u64, u64),
+    /// The times at which its container exits, each with that of the restart.
+    restarts: Vec<(u64, u64)>,
     /// True if its series end without a staleness marker.
     unmarked: bool,
     /// The delay from an evaluation to this pod's scrape. No two pods are scraped at the same time.
@@ -43,7 +45,14 @@ struct Pod {
 }
 
 fn pod(name: &'static str, leaderships: &[(u64, u64)]) -> Pod {
-    Pod { name, leaderships: leaderships.to_vec(), alive: (0, u64::MAX), unmarked: false, phase: 0 }
+    Pod {
+        name,
+        leaderships: leaderships.to_vec(),
+        alive: (0, u64::MAX),
+        restarts: Vec::new(),
+        unmarked: false,
+        phase: 0,
+    }
 }
 
 impl Pod {
@@ -61,11 +70,17 @@ impl Pod {
         self.leaderships.iter().copied().find(|(from, to)| (*from..*to).contains(&at))
     }
 
+    /// Returns the start of the process that runs at this time.
+    fn started(&self, at: u64) -> u64 {
+        self.restarts.iter().map(|(_, restart)| *restart).rfind(|restart| *restart <= at).unwrap_or(self.alive.0)
+    }
+
     fn sample(&self, at: u64, value: Option<f64>) -> Sample {
         match value {
             _ if at % SCRAPE != self.phase => Sample::Missing,
             _ if at < self.alive.0 => Sample::Missing,
             _ if at >= self.alive.1 && self.unmarked => Sample::Missing,
+            _ if self.restarts.iter().any(|(exit, restart)| (*exit..*restart).contains(&at)) => Sample::Stale,
             Some(value) if at < self.alive.1 => Sample::Is(value),
             Some(_) | None => Sample::Stale,
         }
@@ -107,6 +122,7 @@ impl Scenario {
         };
         let leads = |at: u64| pod.leadership(at).is_some();
         add("redleader_is_leader", &lock, &|at| Some(f64::from(u8::from(leads(at)))));
+        add("process_start_time_seconds", &target, &|at| Some(pod.started(at) as f64));
         // One second has passed since the last extend, and none after an election.
         let extended = |at: u64| pod.leadership(at).map(|(from, _)| at.saturating_sub(1).max(from) as f64);
         add("redleader_lease_expiry_timestamp_seconds", &lock, &|at| extended(at).map(|at| at + VALID_FOR as f64));
@@ -123,7 +139,8 @@ impl Scenario {
             };
             add("redleader_holder_info", &format!("{lock},holder=\"{}\"", holder.name), &|at| held(at).then_some(1.0));
         }
-        let elected = |at: u64| pod.leaderships.iter().filter(|(from, _)| *from > 0 && *from <= at).count() as f64;
+        let is_counted = |from: u64, at: u64| (pod.started(at).max(1)..=at).contains(&from);
+        let elected = |at: u64| pod.leaderships.iter().filter(|(from, _)| is_counted(*from, at)).count() as f64;
         add("redleader_transitions_total", &format!("{lock},event=\"elected\""), &|at| Some(elected(at)));
     }
 
@@ -144,6 +161,11 @@ impl Scenario {
 
     /// Runs promtool, which prints "SUCCESS" if exactly these alerts fire at some time.
     fn check(&self, rules: &str, fires: &[&str]) -> Output {
+        self.evaluate(rules, r#"ALERTS{alertstate="firing"}"#, "alertname", fires)
+    }
+
+    /// Runs promtool, which prints "SUCCESS" if the series of `alerts` have exactly these values of a label.
+    fn evaluate(&self, rules: &str, alerts: &str, label: &str, expected: &[impl fmt::Display]) -> Output {
         let directory = TempDir::new();
         let rules = directory.write("rules.yaml", rules);
         let mut text = format!("rule_files: [{}]\nevaluation_interval: {SCRAPE}s\n", rules.display());
@@ -154,11 +176,11 @@ impl Scenario {
         let end = self.steps * STEP;
         let _ = write!(
             text,
-            "  promql_expr_test:\n  - expr: 'group by (alertname) (count_over_time(ALERTS{{alertstate=\"firing\"}}[{end}s]))'\n    \
+            "  promql_expr_test:\n  - expr: 'group by ({label}) (count_over_time({alerts}[{end}s]))'\n    \
              eval_time: {end}s\n    exp_samples:\n"
         );
-        for alert in fires {
-            let _ = writeln!(text, "    - {{labels: '{{alertname=\"{alert}\"}}', value: 1}}");
+        for value in expected {
+            let _ = writeln!(text, "    - {{labels: '{{{label}=\"{value}\"}}', value: 1}}");
         }
         let mut command = promtool();
         command.args(["test", "rules"]).arg(directory.write("scenario.yaml", &text));
@@ -187,6 +209,17 @@ fn killed(unmarked: bool) -> Scenario {
     let dead = pod("a", &[(0, 605)]).alive(0, 605);
     let dead = if unmarked { dead.unmarked() } else { dead };
     Scenario::of("prod", &[dead, pod("b", &[(614, FOREVER)]), pod("c", &[])])
+}
+
+/// Returns a replica whose app crashes at once from the time `first` on. Its container lives for `lifetime` each time.
+fn crash_loop(name: &'static str, first: u64, lifetime: u64) -> Pod {
+    let mut pod = pod(name, &[]);
+    let mut start = first;
+    for back_off in [0, 10, 20, 40, 80, 160, 300, 300, 300] {
+        pod.restarts.push((start + lifetime, start + lifetime + back_off));
+        start += lifetime + back_off;
+    }
+    pod
 }
 
 /// Returns the events of a healthy cluster, each with the alerts that it is expected to fire.
@@ -288,6 +321,26 @@ fn each_alert_of_prometheus_fires_on_its_fault() {
         let output = Scenario::of("prod", &pods).check(RULES, &[alert]);
         assert!(is_success(&output), "{alert}: {output:?}");
     }
+}
+
+/// No scrape sees the leaderships or their counters. The timing decides which containers it sees at all.
+#[test]
+#[ignore = "needs Prometheus: make test"]
+fn an_alert_of_prometheus_fires_in_a_crash_loop_whatever_the_scrapes_see() {
+    let lifetimes = [0, STEP, 2 * STEP, SCRAPE];
+    let loops = lifetimes.into_iter().flat_map(|lifetime| [0, STEP, 2 * STEP].map(|phase| (lifetime, MINUTE + phase)));
+    let loops: Vec<(u64, u64, usize)> =
+        loops.flat_map(|(life, first)| [1, 2].map(|count| (life, first, count))).collect();
+    let namespace = |(lifetime, first, replicas): &(u64, u64, usize)| format!("n-{lifetime}-{first}-{replicas}");
+    let scenarios = loops.iter().map(|timing @ (lifetime, first, replicas)| {
+        let mut pods = [crash_loop("a", *first, *lifetime), crash_loop("b", *first, *lifetime)];
+        pods[0].leaderships.push((0, *first));
+        Scenario { steps: 11 * MINUTE / STEP, ..Scenario::of(&namespace(timing), &pods[..*replicas]) }
+    });
+    let alerts = r#"ALERTS{alertstate="firing", alertname=~"RedleaderReplicas(Restarting|Gone)"}"#;
+    let expected = loops.iter().map(namespace).collect::<Vec<_>>();
+    let output = scenarios.reduce(Scenario::and).unwrap().evaluate(RULES, alerts, "namespace", &expected);
+    assert!(is_success(&output), "{output:?}");
 }
 
 /// Each entry is a broken rule and the scenario that has to detect it.

@@ -1,14 +1,16 @@
-//! A real Prometheus scrapes three replicas during a handover and a crash. Its query results are compared with the
-//! logs.
+//! A real Prometheus scrapes replicas during handovers and crashes. Its query results are compared with the logs.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value as Json;
 
+use crate::monitoring::dashboards::RULES;
 use test_support::{
-    Checker, Prometheus, Replica, ReplicaOptions, SLOW, Servers, TempDir, boot_ms, eventually, figure, let_time_pass,
+    Checker, Port, Prometheus, Replica, ReplicaOptions, SLOW, Servers, TempDir, boot_ms, eventually, figure,
+    let_time_pass,
 };
 
 const SCRAPE: Duration = Duration::from_millis(200);
@@ -131,6 +133,39 @@ fn queries_agree_with_the_logs_after_a_handover_and_a_crash() {
 
     check_latencies(&prometheus, &servers, &[first.metrics(), second_metrics, third.metrics()]);
     Checker::check_replicas(&replicas).assert_clean("three replicas that Prometheus scrapes");
+}
+
+#[test]
+#[ignore = "needs Prometheus: make test"]
+fn an_alert_fires_if_a_wrapper_keeps_exiting_with_its_app() {
+    let servers = Servers::start(1);
+    let port = Arc::new(Port::claim());
+    let target = format!("{{targets: ['{}'], labels: {{pod: a}}}}", port.address());
+    let job = format!("- job_name: redleader\n  static_configs: [{target}]\nrule_files: [rules.yaml]\n");
+    let rules = RULES.replace("interval: 15s", &format!("interval: {}ms", SCRAPE.as_millis()));
+    let prometheus = Prometheus::start(SCRAPE, &job, &[("rules.yaml", &rules)]);
+    let alerts = || prometheus.query(r#"ALERTS{alertstate="firing"}"#);
+    let directory = TempDir::new();
+    let crash = directory.join("crash");
+    let app = format!("until rm {} 2>/dev/null; do sleep 0.1; done; exit 3", crash.display());
+    let start = |restarts: u32| {
+        let options = ReplicaOptions::new("job", "a", &servers.urls()).args(["--ttl", "1s", "--exit-on-failure"]);
+        let wrapper = options.port(&port).child(["sh", "-c", &app]).start();
+        let is_counted = |count: &f64| *count >= f64::from(restarts);
+        eventually("the rules have seen the process", SLOW, || {
+            prometheus.value("changes(instance:redleader_started:timestamp[1h])").filter(is_counted)
+        });
+        wrapper
+    };
+    for restarts in 0..3 {
+        let wrapper = start(restarts);
+        assert_eq!(alerts(), [], "after {restarts} restarts");
+        directory.write("crash", "");
+        assert_eq!(wrapper.wait_exit(SLOW), 3);
+    }
+    let _wrapper = start(3);
+    let (labels, _) = eventually("an alert fires", SLOW, || alerts().pop());
+    assert_eq!([&labels["alertname"], &labels["lock"]], ["RedleaderReplicasRestarting", "job"]);
 }
 
 /// Checks that the latency that Prometheus computes for each node matches the metrics of the replicas.
