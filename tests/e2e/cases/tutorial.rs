@@ -1,26 +1,49 @@
-//! Runs the commands of the Kubernetes tutorial and of the GitOps guide, as a reader would paste them.
+//! Runs the commands of the README, the Kubernetes tutorial and the GitOps guide, as a reader would paste them.
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
+use std::process::Command;
 
 use crate::case::Case;
-use crate::cluster::{Cluster, cache, package};
+use crate::cluster::{Cluster, cache, copy, must_succeed, package};
 use crate::pod::leading;
 use crate::release::{LONG, ONE_NODE, Release};
-use test_support::TempDir;
 use test_support::tutorial::Step;
-use test_support::wait::within;
+use test_support::wait::{eventually, within};
+use test_support::{Process, TempDir};
 
 pub const CASES: &[Case] = &[
-    Case::new("tutorial", follow, "the commands of the Kubernetes tutorial print what the page shows"),
+    Case::new("readme", follow_the_readme, "the README's Kubernetes commands print what it shows"),
+    Case::new("tutorial", follow_the_tutorial, "the commands of the Kubernetes tutorial print what the page shows"),
     Case::new("gitops-commands", deploy_from_a_pipeline, "the GitOps guide's commands wait for the new revision"),
 ];
 
+const README: &str = include_str!("../../../README.md");
 const PAGE: &str = include_str!("../../../docs/getting-started/kubernetes.md");
 const GITOPS: &str = include_str!("../../../docs/guides/gitops.md");
 
-fn follow(cluster: &Cluster) {
-    let release = Release::new(cluster, "tutorial", &[]);
+fn follow_the_readme(cluster: &Cluster) {
+    let mut shell = Shell::new(cluster, "readme");
+    // The README installs the dashboards in Grafana's namespace.
+    cluster.namespace("monitoring");
+    let (_, rest) = README.split_once("\n## Run on Kubernetes\n").expect("the README has the section");
+    let (section, _) = rest.split_once("\n## ").expect("another section follows");
+    // The test cluster has its images already. The chart's default tag is the package's version.
+    let image = concat!("registry.example/redleader:", env!("CARGO_PKG_VERSION"));
+    let build = format!("docker build -t {image} . && docker push {image}\n");
+    assert!(section.contains(&build), "the README does not run {build}");
+
+    for step in Step::all(&section.replace(&build, "")) {
+        shell.run(&step);
+    }
+    shell.wait_until_only_the_leader_is_ready();
+    let dashboards = cluster.list("/api/v1/namespaces/monitoring/configmaps?labelSelector=grafana_dashboard");
+    assert_eq!(dashboards.len(), 2, "the number of dashboards");
+    cluster.kubectl(&["delete", "namespace", "readme", "monitoring", "--wait=false"]);
+}
+
+fn follow_the_tutorial(cluster: &Cluster) {
+    let mut shell = Shell::new(cluster, "tutorial");
     let steps = Step::all(PAGE);
     // The test cluster and its images replace the first step. The chart's default tag is the package's version.
     let (build, steps) = steps.split_first().expect("the page has commands");
@@ -29,26 +52,82 @@ fn follow(cluster: &Cluster) {
 
     let mut leaders: Vec<String> = Vec::new();
     for step in steps {
-        let script = with_test_images(&release, &step.commands);
-        let lists_endpoints = script.contains(" get endpointslices ");
-        // A reader is slower than this test, so commands that change nothing are repeated until the cluster settles.
-        let is_read_only = script.contains(" get ") || script.contains("/redleader status");
-        let mut printed = String::new();
-        let mut attempt = || {
-            let (is_success, output) = paste(cluster, package(), &script);
-            printed = output;
-            let is_stale = lists_endpoints && !is_new_leader(&release, printed.trim(), &leaders);
-            (is_success && !is_stale && step.missing_line(&printed).is_none()).then_some(())
-        };
-        let passed = if is_read_only { within(LONG, attempt) } else { attempt() };
-        assert!(passed.is_some(), "{script}\nexpected:\n{}printed:\n{printed}after {leaders:?}", step.expected);
-        if lists_endpoints {
-            let answering = release.wait_serving(&release.service_named("my-app-redleader"));
-            assert_eq!(answering, printed.trim(), "the listed pod answers the Service");
+        if step.commands.contains(" get endpointslices ") {
+            let listed = shell.run_until(step, |printed| is_new_leader(&shell.release, printed.trim(), &leaders));
+            let answering = shell.release.wait_serving(&shell.release.service_named("my-app-redleader"));
+            assert_eq!(answering, listed.trim(), "the listed pod answers the Service");
             leaders.push(answering);
+        } else {
+            shell.run(step);
+        }
+        if step.commands.contains("mode=readiness") {
+            shell.wait_until_only_the_leader_is_ready();
         }
     }
     assert_eq!(leaders.len(), 3, "a leader, a handover and a failover: {leaders:?}");
+}
+
+/// A reader's shell in the root of the repository, whose kubeconfig selects the release's namespace.
+struct Shell<'a> {
+    release: Release<'a>,
+    directory: TempDir,
+    /// The commands that run in the background.
+    jobs: Vec<Process>,
+}
+
+impl<'a> Shell<'a> {
+    fn new(cluster: &'a Cluster, namespace: &str) -> Self {
+        let shell =
+            Self { release: Release::new(cluster, namespace, &[]), directory: TempDir::new(), jobs: Vec::new() };
+        copy(&cluster.root().join("admin.kubeconfig"), &shell.directory.join("kubeconfig"));
+        let select = shell.script(&format!("kubectl config set-context --current --namespace {namespace}"));
+        must_succeed("set-context", sh(cluster, package(), &select).output().expect("sh is there"));
+        shell
+    }
+
+    /// Runs a step, and checks that it prints what the page shows.
+    fn run(&mut self, step: &Step) {
+        if !step.commands.ends_with(" &\n") {
+            self.run_until(step, |_| true);
+            return;
+        }
+        for line in step.commands.lines() {
+            let script = self.script(&format!("exec {}", line.strip_suffix(" &").expect("a background command")));
+            let job = Process::start(line, sh(self.release.cluster, package(), &script));
+            let is_forwarding = || job.stdout().iter().any(|line| line.text.starts_with("Forwarding from"));
+            eventually("the port is forwarded", LONG, || is_forwarding().then_some(()));
+            self.jobs.push(job);
+        }
+    }
+
+    /// Runs a step until it prints what the page shows and `is_current` accepts that, and returns the output. A reader
+    /// is slower than this test, so commands that change nothing are repeated until the cluster settles.
+    fn run_until(&self, step: &Step, is_current: impl Fn(&str) -> bool) -> String {
+        let script = self.script(&with_test_images(&self.release, &step.commands));
+        let changes = ["helm ", " delete ", " resign"].iter().any(|word| step.commands.contains(word));
+        let mut printed = String::new();
+        let mut attempt = || {
+            let (is_success, output) = paste(self.release.cluster, package(), &script);
+            printed = output;
+            (is_success && is_current(&printed) && step.missing_line(&printed).is_none()).then_some(())
+        };
+        let passed = if changes { attempt() } else { within(LONG, attempt) };
+        assert!(passed.is_some(), "{script}\nexpected:\n{}printed:\n{printed}", step.expected);
+        printed
+    }
+
+    fn script(&self, commands: &str) -> String {
+        format!("KUBECONFIG={}\n{commands}", self.directory.join("kubeconfig").display())
+    }
+
+    /// Waits until the rollout has ended, every sidecar answers, and the leader is the only Ready pod.
+    fn wait_until_only_the_leader_is_ready(&self) {
+        eventually("only the leader is Ready", LONG, || {
+            let leader = self.release.settle(3);
+            (self.release.all_pods().len() == 3 && self.release.ready() == [leader]).then_some(())
+        });
+        self.release.wait_serving(&self.release.service_named("my-app-redleader"));
+    }
 }
 
 /// Deploys with the guide's values, and then changes them. tests/it/contract runs the guide's last command.
@@ -91,9 +170,9 @@ fn is_new_leader(release: &Release<'_>, pod: &str, earlier: &[String]) -> bool {
     release.leader().as_deref() == Some(pod) && earlier.last().map(String::as_str) != Some(pod)
 }
 
-/// Appends the test images to `helm install`, because the cluster cannot pull any. Later values override earlier ones.
+/// Appends the test images to the app's install, because the cluster cannot pull any. Later values take precedence.
 fn with_test_images(release: &Release<'_>, commands: &str) -> String {
-    if !commands.starts_with("helm install ") {
+    if !commands.starts_with("helm install my-app ") {
         return commands.to_owned();
     }
     let values = release.values.iter().filter(|value| !value.starts_with("fullnameOverride="));
@@ -105,11 +184,16 @@ fn with_test_images(release: &Release<'_>, commands: &str) -> String {
 
 /// Runs commands in a shell. Returns true if they succeeded, and both output streams.
 fn paste(cluster: &Cluster, directory: &Path, script: &str) -> (bool, String) {
+    let output = sh(cluster, directory, script).output().expect("sh is there");
+    (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Returns a shell that runs a script with the cluster's tools, and writes both output streams to stdout.
+fn sh(cluster: &Cluster, directory: &Path, script: &str) -> Command {
     let path = format!("{}:{}", cluster.root().join("kubernetes").display(), cache().display());
     let script = format!("exec 2>&1; PATH={path}:$PATH\n{script}");
     // Use the low priority that `Cluster::command` gives to helm and kubectl.
     let mut command = cluster.command("nice");
     command.args(["-n", "5", "sh", "-ec", &script]).current_dir(directory);
-    let output = command.output().expect("sh is there");
-    (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
+    command
 }

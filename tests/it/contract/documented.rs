@@ -1,5 +1,5 @@
-//! Runs the examples of the README and the manual as written, with a job that fails at first. Also checks the
-//! documented behaviour on shutdown and on lost keys.
+//! Runs the examples of the manual as written, with a job that fails at first. Also checks the documented behaviour on
+//! shutdown and on lost keys.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
@@ -151,11 +151,11 @@ impl Drop for End<'_> {
 
 #[test]
 #[ignore = "needs redis-server"]
-fn the_command_of_the_readme_outlasts_a_failing_job() {
+fn the_command_for_several_hosts_outlasts_a_failing_job() {
     // Only the wrapper restarts the job: on each host after 1 s, then after 2 s.
     let (nodes, job) = (Nodes::start(None), Job::failing(4));
     let (_programs, path) = programs(&job);
-    let (.., console) = blocks("README.md").into_iter().find(|(_, language, _)| language == "console").unwrap();
+    let console = example("docs/getting-started/local.md", "Run on several hosts");
     let (typed, printed) = console.trim_start_matches("$ ").split_once('\n').unwrap();
     let script = nodes.in_place(typed);
     let hosts: Vec<(Port, Process)> = (0..2)

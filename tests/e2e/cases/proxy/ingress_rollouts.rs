@@ -21,7 +21,7 @@ use test_support::wait::{eventually, let_time_pass};
 const RATE: u64 = 20;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Runs the README's install behind a Traefik without any settings.
+/// Runs the Helm guide's install behind a Traefik without any settings.
 pub fn with_default_settings(cluster: &Cluster) {
     let route = format!("ingress.enabled=true,ingress.hosts[0].host={HOST_NAME}");
     let mut release = Server::Go.release(cluster, "ingress-defaults", &[PORT, PROXY, ONE_NODE, &route]);
