@@ -298,7 +298,7 @@ pub fn config(words: Vec<OsString>) {
         Command::Inject(args) => InjectConfig::from_args(args).err(),
         Command::Install(args) => InstallConfig::from_args(args).err(),
         Command::Completions(args) => CompletionsConfig::from_args(args).err(),
-        Command::DieWithParent(_) | Command::Guard(_) => None,
+        Command::DieWithParent(_) | Command::Watchdog(_) => None,
     };
     if let Some(error) = rejected {
         check_config_error(&error);

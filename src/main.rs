@@ -23,7 +23,8 @@ fn main() {
         Ok(cli) => {
             // `run` logs unknown environment variables itself, and its helper processes must not repeat the warning.
             let is_reaper = matches!(&cli.command, Command::ReleaseLock(args) if args.dead.is_some());
-            if !is_reaper && !matches!(cli.command, Command::Run(_) | Command::Guard(_) | Command::DieWithParent(_)) {
+            if !is_reaper && !matches!(cli.command, Command::Run(_) | Command::Watchdog(_) | Command::DieWithParent(_))
+            {
                 warn(&cli.unknown_variables);
             }
             dispatch(cli.command)
@@ -58,7 +59,7 @@ fn dispatch(command: Command) -> u8 {
         Command::Inject(args) => call(&args, inject::inject),
         Command::Install(args) => call(&args, install::install),
         Command::Completions(args) => call(&args, completions::completions),
-        Command::Guard(args) => match watchdog::guard(&args) {
+        Command::Watchdog(args) => match watchdog::supervise(&args) {
             Ok(()) => ExitCode::Success.code(),
             Err(error) => {
                 log::print_supervision_error(args.json, error);

@@ -18,8 +18,8 @@ mod pod_settings;
 
 pub use self::command::{
     Cli, Command, CompletionsArgs, DIE_WITH_PARENT, DemoArgs, DieWithParentArgs, DoctorArgs, DrainArgs, FenceArgs,
-    GUARD, GuardArgs, InstallArgs, LabelLeaderArgs, RELEASE_LOCK, ReleaseLockArgs, ReplicasArgs, ResignArgs, RunArgs,
-    StatusArgs, WaitArgs,
+    InstallArgs, LabelLeaderArgs, RELEASE_LOCK, ReleaseLockArgs, ReplicasArgs, ResignArgs, RunArgs, StatusArgs,
+    WATCHDOG, WaitArgs, WatchdogArgs,
 };
 pub use self::environment::Environment;
 pub use self::error::Stop;

@@ -7,8 +7,8 @@
 //!
 //! ```text
 //! wrapper                    redleader run -- CMD   sends each `Order` to the watchdog, and receives each `Report`
-//! └─ reaper                  rl-sentinel            cleans up after the watchdog and the wrapper
-//!    └─ watchdog             redleader-guard        enforces the deadline with a CLOCK_BOOTTIME timer
+//! └─ reaper                  rl-reaper              cleans up after the watchdog and the wrapper
+//!    └─ watchdog             redleader-watch        enforces the deadline with a CLOCK_BOOTTIME timer
 //!       └─ child             CMD or a hook          leads its own process group
 //!          └─ descendants
 //! ```

@@ -31,5 +31,5 @@ fn recovery_outcomes(replica: &Replica) -> Vec<String> {
 
 /// Returns the PIDs of a wrapper's reapers.
 fn reapers(wrapper: &Replica) -> Vec<u32> {
-    children(wrapper.pid()).into_iter().filter(|(_, name)| name == "rl-sentinel").map(|(pid, _)| pid).collect()
+    children(wrapper.pid()).into_iter().filter(|(_, name)| name == "rl-reaper").map(|(pid, _)| pid).collect()
 }

@@ -138,7 +138,7 @@ pub fn interleaved(lines: &[Written]) -> Vec<Written> {
 /// Returns the last deadline that was sent to the watchdog for a token, in milliseconds of boot time. Needs the log
 /// level debug.
 pub fn deadline_ms(replica: &Replica, token: u64) -> Option<u64> {
-    let lines = replica.logged("sending the deadline to the guardian");
+    let lines = replica.logged("sending the deadline to the watchdog");
     lines
         .iter()
         .filter(|line| line.number("token") == Some(token))
@@ -213,7 +213,7 @@ pub fn watchdog(replica: &Replica) -> u32 {
 
 /// Finds the watchdog among the descendants of a process.
 pub fn watchdog_below(parent: u32) -> Option<u32> {
-    let find = |(pid, name): (u32, String)| if name == "redleader-guard" { Some(pid) } else { watchdog_below(pid) };
+    let find = |(pid, name): (u32, String)| if name == "redleader-watch" { Some(pid) } else { watchdog_below(pid) };
     children(parent).into_iter().find_map(find)
 }
 

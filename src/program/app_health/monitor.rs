@@ -56,7 +56,7 @@ impl AppMonitor {
 
     /// Records that CMD has exited by itself, with the exit code if that is a failure. Returns the number of the app's
     /// consecutive failures.
-    pub async fn command_ended(&self, outcome: Result<(), u8>) -> u32 {
+    pub async fn record_outcome(&self, outcome: Result<(), u8>) -> u32 {
         self.observe(Observation::Outcome(outcome)).await;
         self.machine().failure_count()
     }

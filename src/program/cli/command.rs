@@ -121,8 +121,8 @@ pub enum Command {
     #[command(after_help = exit_codes())]
     Demo(DemoArgs),
     /// Supervise a child process for the wrapper that is connected to stdin.
-    #[command(hide = true, name = GUARD)]
-    Guard(GuardArgs),
+    #[command(hide = true, name = WATCHDOG)]
+    Watchdog(WatchdogArgs),
     /// Execute PROGRAM so that the kernel kills it when the parent process exits.
     #[command(hide = true, name = DIE_WITH_PARENT)]
     DieWithParent(DieWithParentArgs),
@@ -131,7 +131,7 @@ pub enum Command {
 /// The subcommand that the reaper executes after its wrapper has died.
 pub const RELEASE_LOCK: &str = "release-lock";
 /// The hidden subcommand that runs the reaper or the watchdog.
-pub const GUARD: &str = "guard";
+pub const WATCHDOG: &str = "watchdog";
 /// The hidden subcommand that ties the lifetime of a process to its parent.
 pub const DIE_WITH_PARENT: &str = "tied";
 
@@ -434,9 +434,9 @@ pub struct DemoArgs {
     pub output: OutputArgs,
 }
 
-/// Arguments of the hidden command [`GUARD`].
+/// Arguments of the hidden command [`WATCHDOG`].
 #[derive(Args)]
-pub struct GuardArgs {
+pub struct WatchdogArgs {
     /// Run as the reaper, which starts the watchdog.
     #[arg(long)]
     pub reaper: bool,

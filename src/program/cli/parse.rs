@@ -101,7 +101,7 @@ fn read_other_variables(command: &mut Command, matches: &ArgMatches) {
         }
         Command::Drain(args) => return read_own_control(&mut args.endpoints, matches),
         Command::LabelLeader(_) | Command::Fence(_) | Command::Inject(_) => return,
-        Command::Install(_) | Command::Completions(_) | Command::Guard(_) | Command::DieWithParent(_) => return,
+        Command::Install(_) | Command::Completions(_) | Command::Watchdog(_) | Command::DieWithParent(_) => return,
     };
     target.timing.is_ttl_default = is_default(matches, "ttl");
     read_secrets(&mut target.redis, matches);

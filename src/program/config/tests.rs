@@ -273,7 +273,7 @@ fn every_command_reports_its_errors() {
             Command::Doctor(args) => DoctorConfig::from_args(&args).err(),
             Command::Install(args) => InstallConfig::from_args(&args).err(),
             Command::Completions(args) => CompletionsConfig::from_args(&args).err(),
-            Command::Run(_) | Command::Inject(_) | Command::DieWithParent(_) | Command::Guard(_) => panic!(),
+            Command::Run(_) | Command::Inject(_) | Command::DieWithParent(_) | Command::Watchdog(_) => panic!(),
         };
         error.map(|error| error.to_string()).unwrap_or_default()
     };

@@ -18,7 +18,7 @@ use super::executable::Program;
 use super::message::{Order, PendingRelease, Report, Setup, Urgency};
 use super::stop_plan::{StopPlan, StopTimes};
 use crate::clock::{self, Moment};
-use crate::program::cli::{Environment, GUARD};
+use crate::program::cli::{Environment, WATCHDOG};
 
 /// The child's process group ID, or 0 if there is no child. It is global so that the panic hook can read it.
 static GROUP: AtomicI32 = AtomicI32::new(0);
@@ -70,7 +70,7 @@ impl SupervisedChild {
         let mut command = Command::new("/proc/self/exe");
         // Keep CMD and the cgroup path, which contains the unit's name, out of the arguments: `pkill -f JOB` must not
         // match the reaper.
-        command.arg0("rl-sentinel").args([GUARD, "--reaper"]).args(setup.is_log_json.then_some("--json"));
+        command.arg0("rl-reaper").args([WATCHDOG, "--reaper"]).args(setup.is_log_json.then_some("--json"));
         let command_line = [&[program.path.clone().into()], program.args.as_slice()].concat();
         // Use a separate process group, so that Ctrl-C in a terminal reaches only the wrapper.
         command.process_group(0).stdin(Stdio::from(File::from(theirs)));

@@ -1,5 +1,5 @@
 //! The reaper: the watchdog's parent process, which waits for the watchdog to exit and kills any remaining descendants.
-//! It must survive when wrapper and watchdog are killed by name, so its process name, `rl-sentinel`, does not contain
+//! It must survive when wrapper and watchdog are killed by name, so its process name, `rl-reaper`, does not contain
 //! "redleader".
 //!
 //! The parent-death signal alone is not enough. The child's own children do not inherit it, and the kernel clears it
@@ -23,14 +23,14 @@ use super::cgroup::Cgroup;
 use super::message::PendingRelease;
 use super::{channel, descendants};
 use crate::clock::{self, PlainTimer};
-use crate::program::cli::{GUARD, GuardArgs, RELEASE_LOCK};
+use crate::program::cli::{RELEASE_LOCK, WATCHDOG, WatchdogArgs};
 use redleader_core::mutant::{Bug, has};
 
 /// Starts the watchdog, and waits until it and all its descendants are gone. If the wrapper has died, this process then
 /// executes `release-lock`.
-pub(super) fn run(args: &GuardArgs) -> io::Result<()> {
+pub(super) fn run(args: &WatchdogArgs) -> io::Result<()> {
     SigSet::all().thread_block()?;
-    set_name(c"rl-sentinel")?;
+    set_name(c"rl-reaper")?;
     set_child_subreaper(Some(getpid()))?;
     let (timer, wrapper) = (PlainTimer::new()?, io::stdin());
     ioctl_fionbio(&wrapper, false)?;
@@ -38,7 +38,7 @@ pub(super) fn run(args: &GuardArgs) -> io::Result<()> {
         return Err(io::Error::other("the wrapper is gone"));
     };
     let (cgroup, pending_release): (Option<Cgroup>, Option<PendingRelease>) = serde_json::from_slice(&packet)?;
-    own_binary().arg(GUARD).args(args.json.then_some("--json")).stdin(watchdog_socket.try_clone()?).status()?;
+    own_binary().arg(WATCHDOG).args(args.json.then_some("--json")).stdin(watchdog_socket.try_clone()?).status()?;
     kill_descendants(cgroup.as_ref(), &timer)?;
     // If the watchdog was killed, closing the last copy of its socket notifies the wrapper.
     drop(watchdog_socket);

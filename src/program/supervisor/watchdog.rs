@@ -27,7 +27,7 @@ use super::policy::StopTarget;
 use super::stop_plan::StopTimes;
 use super::{reaper, stop_signals};
 use crate::clock::{self, BootTimer, Moment};
-use crate::program::cli::{DIE_WITH_PARENT, GuardArgs};
+use crate::program::cli::{DIE_WITH_PARENT, WatchdogArgs};
 use crate::program::output::log::{self, LogFormat, LogSettings};
 
 /// The watchdog's progress in stopping the child.
@@ -47,15 +47,15 @@ enum Phase {
 ///
 /// # Errors
 /// Fails if a system call fails, or if the wrapper exits before the child starts. All descendants are killed first.
-pub fn guard(args: &GuardArgs) -> io::Result<()> {
+pub fn supervise(args: &WatchdogArgs) -> io::Result<()> {
     let ended = if args.reaper { reaper::run(args) } else { run() };
     ended.inspect_err(|_| descendants::signal_all(None, false, Signal::KILL))
 }
 
 fn run() -> io::Result<()> {
     let inherited = Inherited::read();
-    // Use a distinct name in process listings.
-    set_name(c"redleader-guard")?;
+    // Use a distinct name in process listings, where the kernel allows 15 bytes.
+    set_name(c"redleader-watch")?;
     set_child_subreaper(Some(getpid()))?;
     // Install the hook before the child starts. From then on, every descendant is part of the work.
     end_on_panic(|| descendants::signal_all(None, false, Signal::KILL));

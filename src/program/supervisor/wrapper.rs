@@ -332,7 +332,7 @@ impl Wrapper {
         }
         // A server that exits no longer serves, whatever its exit code. Without the proxy, CMD may be a periodic job.
         let has_failed = code != ExitCode::Success.code() || self.gate.is_some();
-        let failures = self.health.command_ended(if has_failed { Err(code) } else { Ok(()) }).await;
+        let failures = self.health.record_outcome(if has_failed { Err(code) } else { Ok(()) }).await;
         // With `exit`, the exit code reports the failure, and cron would mail a warning.
         if has_failed && self.plan.work.on_exit != OnExit::Exit {
             warn!(token, code, failures, hint = AFTER_EXIT, "program failed");

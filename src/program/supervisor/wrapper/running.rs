@@ -308,5 +308,5 @@ async fn warn_of_cgroup_escape(token: Token) -> Infallible {
 }
 
 fn log_deadline(token: Token, deadline: Moment) {
-    debug!(token, deadline_ms = deadline.as_millis(), "sending the deadline to the guardian");
+    debug!(token, deadline_ms = deadline.as_millis(), "sending the deadline to the watchdog");
 }
