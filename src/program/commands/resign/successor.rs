@@ -1,0 +1,62 @@
+//! The wait for the next leader.
+
+use std::time::Duration;
+
+use crate::backoff::{Backoff, sleep};
+use crate::clock;
+use crate::program::commands::control;
+use crate::program::http::{ControlAddress, Report};
+use redleader_core::leadership::State;
+
+/// The total wait without `--timeout`: the default `--stop-timeout` plus [`MAX_VACANCY`].
+const LIMIT: Duration = Duration::from_secs(15);
+/// The wait after the release, without `--timeout`. With the default TTL, every standby has checked the lock by then.
+const MAX_VACANCY: Duration = Duration::from_secs(5);
+/// The range of the backoff for polling the replica.
+pub(super) const MIN_PAUSE: Duration = Duration::from_millis(10);
+pub(super) const MAX_PAUSE: Duration = Duration::from_millis(100);
+
+/// The outcome of waiting for a successor.
+pub(super) enum End {
+    NotAwaited,
+    /// The replica reports a new leadership, which may be its own.
+    NewLeader {
+        report: Report,
+        app_fault: Option<String>,
+    },
+    /// The wait timed out after this duration.
+    TimedOut(Report, Duration),
+    /// The replica does not respond.
+    Unreachable,
+}
+
+/// Waits until the replica reports another leadership than the one in `before`.
+pub(super) async fn follow(control: &ControlAddress, before: &Report, timeout: Option<Duration>) -> End {
+    let began = clock::now();
+    let mut deadline = began + timeout.unwrap_or(LIMIT);
+    let mut backoff = Backoff::new(MIN_PAUSE);
+    loop {
+        sleep(backoff.pause(MAX_PAUSE)).await;
+        let Some(last) = control::report(control).await else { return End::Unreachable };
+        // Until the release reaches the nodes, a lock check may still find the replica's own key.
+        let is_other = last.holder_kind.is_some() && last.holder.as_ref() != Some(&last.identity);
+        if is_other || last.leading && last.token != before.token {
+            return End::NewLeader { report: last, app_fault: None };
+        }
+        let now = clock::now();
+        if now >= deadline {
+            return End::TimedOut(last, now.since(began));
+        }
+        if !holds_lock(&last) {
+            if timeout.is_none() {
+                deadline = deadline.min(now + MAX_VACANCY);
+            }
+            // Ignore errors: a 0.3.0 replica rejects this request, but checks the lock within half a TTL anyway.
+            let _ = control::post(control, "/look").await;
+        }
+    }
+}
+
+pub(super) fn holds_lock(report: &Report) -> bool {
+    report.leading || report.state == State::SteppingDown.as_str()
+}
