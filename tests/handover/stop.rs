@@ -1,5 +1,6 @@
 //! The stop signal of a wrapped app: its recipients, its time, and the work that survives it.
 
+mod late_processes;
 mod programs;
 mod signal;
 mod targets;

@@ -1,7 +1,8 @@
 //! `--stop-target auto`: sends the stop signal once to each process that no other process will stop.
 //!
 //! A server or an init stops its own children, in its own order, and a second signal would cut their work short. A
-//! shell does not. The watchdog cannot know what a process does with a signal, so it ends by signalling all the others.
+//! shell does not. The watchdog cannot know what a process does with a signal, so it ends by signalling all the others,
+//! except those that have started since and may be a part of the shutdown.
 
 use std::collections::HashSet;
 use std::ffi::OsStr;
@@ -28,6 +29,8 @@ pub(super) struct Cascade {
     signal: Signal,
     began: Moment,
     signalled: HashSet<Pid>,
+    /// The processes that ran when the stop began.
+    earlier: HashSet<Pid>,
     /// The daemons that the child had detached before the stop. It may need them until it has exited.
     daemons: Vec<Pid>,
     has_reached_all: bool,
@@ -36,8 +39,15 @@ pub(super) struct Cascade {
 impl Cascade {
     /// Begins the stop. `child` is `None` if it has exited.
     pub(super) fn begin(child: Option<Pid>, signal: Signal, now: Moment) -> Self {
-        let mut cascade =
-            Self { signal, began: now, signalled: HashSet::new(), daemons: Vec::new(), has_reached_all: false };
+        let earlier = descendants::pids().into_iter().collect();
+        let mut cascade = Self {
+            signal,
+            began: now,
+            signalled: HashSet::new(),
+            earlier,
+            daemons: Vec::new(),
+            has_reached_all: false,
+        };
         if let Some(child) = child
             && may_pass_on(child, signal)
         {
@@ -82,7 +92,7 @@ impl Cascade {
         (self.began + kill_at.since(self.began) / 2).min(times.stop_at)
     }
 
-    /// Signals every process that has had no signal from the watchdog, once that is due.
+    /// Signals every process that is older than the stop and has had no signal from the watchdog, once that is due.
     pub(super) fn signal_rest(&mut self, kill_at: Moment, times: StopTimes, now: Moment) {
         if self.has_reached_all || now < self.reaches_all_at(kill_at, times) {
             return;
@@ -90,7 +100,7 @@ impl Cascade {
         self.has_reached_all = true;
         let mut pids = Vec::new();
         for pid in descendants::pids() {
-            if self.signalled.insert(pid) && kill_process(pid, self.signal).is_ok() {
+            if self.earlier.contains(&pid) && self.signalled.insert(pid) && kill_process(pid, self.signal).is_ok() {
                 pids.push(pid.as_raw_nonzero().to_string());
             }
         }
