@@ -28,7 +28,8 @@ pub enum Request {
     WorkStopped(Token),
     /// The guarded work of this leadership was killed but is still running. Keep the lock until it has stopped.
     WorkSurvives(Token),
-    /// Step down gracefully, and do not campaign during a cooldown.
+    /// Step down, and do not campaign during a cooldown. An involuntary reason ends the extends, even those of a
+    /// step-down that has begun.
     Resign {
         /// The reason to report.
         reason: StepDown,

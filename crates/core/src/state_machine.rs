@@ -255,6 +255,9 @@ impl Core {
             Request::Resign { reason, cooldown } => {
                 self.cooldown(now, *cooldown);
                 self.step_down(now, *reason);
+                if !reason.is_voluntary() {
+                    self.stop_extending();
+                }
             }
             Request::HandOver { to, cooldown } => {
                 self.resign(now, *cooldown);

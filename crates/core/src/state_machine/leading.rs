@@ -319,6 +319,13 @@ impl Core {
         self.report(Event::SteppingDown { token, reason, deadline });
     }
 
+    /// Ends the extends of a voluntary step-down, whose work nobody supervises any more.
+    pub(super) fn stop_extending(&mut self) {
+        if let Phase::Leading(Leading { stopping: Some(stopping), .. }) = &mut self.phase {
+            stopping.extends_until = None;
+        }
+    }
+
     /// Steps down on request, and does not campaign during the cooldown.
     pub(super) fn resign(&mut self, now: Moment, cooldown: Duration) {
         self.eligibility.resigned_until = self.cooldown(now, cooldown).max(self.eligibility.resigned_until);

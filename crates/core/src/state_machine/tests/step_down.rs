@@ -45,3 +45,15 @@ fn a_leader_whose_work_has_stopped_unasked_releases_the_lock() {
     assert_eq!(harness.ended(), Some(StepDown::RenewTimeout));
     assert_eq!(harness.released().len(), 3);
 }
+
+#[test]
+fn an_involuntary_resignation_ends_the_extends_of_a_voluntary_one_and_releases_nothing() {
+    let mut harness = Harness::new(true).lead();
+    harness.request(&Request::Resign { reason: StepDown::Resign, cooldown: Duration::ZERO });
+    harness.request(&Request::Resign { reason: StepDown::RenewTimeout, cooldown: Duration::ZERO });
+    let extends = harness.rounds(Op::Extend);
+    let deadline = harness.core.belief().unwrap().deadline;
+    harness.sleep(deadline.since(harness.now) - ms(1));
+    assert_eq!(harness.rounds(Op::Extend), extends);
+    assert_eq!(harness.released(), []);
+}
