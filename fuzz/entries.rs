@@ -16,7 +16,6 @@ use redleader::backend::redis::script;
 use redleader::backend::redis::url::NodeUrl;
 use redleader::backend::redis::url_list;
 use redleader::clock::Moment;
-use redleader::driver::app_fault::AppFault;
 use redleader::driver::watch::{Publisher, channel};
 use redleader::input::{self, Section};
 use redleader::metrics::Metrics;
@@ -251,9 +250,6 @@ pub fn peer_answer(bytes: &[u8]) -> Option<PeerAnswer> {
 pub fn replica_info(lines: &str) -> Option<ReplicaInfo> {
     let replica = ReplicaInfo::parse(lines.split('\n').next()?)?;
     assert_eq!(ReplicaInfo::parse(&replica.to_string()).as_ref(), Some(&replica));
-    if let Some(fault) = replica.app_fault.as_deref().map(AppFault::parse) {
-        assert_eq!(AppFault::parse(&fault.to_string()), fault);
-    }
     Some(replica)
 }
 

@@ -13,8 +13,6 @@ pub mod watch;
 pub mod history;
 pub mod observer;
 mod description;
-#[cfg(feature = "program")]
-pub mod app_fault;
 mod log;
 pub(crate) mod promise;
 mod flapping;

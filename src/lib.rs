@@ -78,6 +78,8 @@ pub mod api_code;
 #[doc(hidden)]
 pub mod program;
 #[doc(hidden)]
+pub mod app_fault;
+#[doc(hidden)]
 pub mod backoff;
 mod random;
 #[doc(hidden)]

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
+use crate::app_fault::AppFault;
 use crate::clock::{self, BootTimer, Moment};
 use crate::driver::error::ElectionError;
 use crate::driver::history::{History, Past};
@@ -125,7 +126,7 @@ struct Latest<V: ?Sized> {
     /// The message of the last failed request, and its time.
     last_error: Option<Box<(String, Moment)>>,
     /// The reason why the app does not serve.
-    app_fault: Option<Box<str>>,
+    app_fault: Option<Box<AppFault>>,
     /// The source of the longest promise. Before the first, only a recovered lock has one.
     promised_by: Source,
     view: V,
@@ -270,14 +271,14 @@ impl Watch {
     }
 
     /// Returns the reason why the app does not serve, if one is known.
-    pub(crate) fn app_fault(&self) -> Option<String> {
-        self.shared.latest().app_fault.as_deref().map(str::to_owned)
+    pub(crate) fn app_fault(&self) -> Option<AppFault> {
+        self.shared.latest().app_fault.as_deref().cloned()
     }
 
     /// Sets the reason that reports show. It has no effect on the election.
     #[cfg(feature = "program")]
-    pub(crate) fn set_app_fault(&self, fault: Option<String>) {
-        self.shared.latest().app_fault = fault.map(Into::into);
+    pub(crate) fn set_app_fault(&self, fault: Option<AppFault>) {
+        self.shared.latest().app_fault = fault.map(Box::new);
     }
 
     /// Returns this replica's leadership if its work may run now. A leadership that was withheld once is never returned

@@ -1,13 +1,15 @@
 //! Watches the app, and makes its health a condition of leadership.
 //!
 //! `detect`, `leader_checks` and the health check below only observe. They report to the `monitor`, whose `machine`
-//! makes every decision. The checks run on the main thread instead of the election's thread, and each has a timeout. A
+//! decides what follows from a check. The checks run on the main thread instead of the election's thread, and each has a timeout. A
 //! hung app or check therefore delays no extend.
 
 mod machine;
 mod monitor;
 mod cause;
 mod leader_checks;
+mod serving_checks;
+mod schedule;
 mod proxied_ports;
 mod detect;
 mod presence;
@@ -28,12 +30,13 @@ use std::sync::Arc;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::debug;
 
-pub use cause::AFTER_EXIT;
+use cause::CheckFault;
+pub use cause::{AFTER_EXIT, AFTER_RESTART};
 pub use check::{Check, CheckError};
 use checker::Checker;
 pub use failure::Failure;
 use machine::Observation;
-pub use monitor::AppMonitor;
+pub use monitor::{AppMonitor, FailedApp};
 pub use probe::{ParsedProbe, Probe, ProbeError};
 pub use settings::{AppReady, CHECK_OF_COMMAND, WatchedApp};
 
@@ -56,12 +59,17 @@ async fn keep_checking(ready: &AppReady, monitor: &AppMonitor) {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let result = checker.check_within(ready.every).await.map_err(|failure| {
-            let is_timeout = matches!(failure, Failure::Timeout(_));
-            if is_timeout { "no answer within --app-ready-every".to_owned() } else { failure.to_string() }
+        let result = checker.check_within(ready.every).await.map_err(|failed| {
+            let is_timeout = matches!(failed.failure, Failure::Timeout(_));
+            let fault = CheckFault::from(failed);
+            if is_timeout {
+                CheckFault { reason: "no answer within --app-ready-every".to_owned(), ..fault }
+            } else {
+                fault
+            }
         });
-        if let Err(reason) = &result {
-            debug!(reason, "app check failed");
+        if let Err(fault) = &result {
+            debug!(reason = fault.reason, "app check failed");
         }
         monitor.observe(Observation::Health(result)).await;
     }

@@ -51,7 +51,7 @@ pub use router::Context;
 pub use server::{Listener, Purpose};
 pub use settings::{ForwardedFor, HoldLimits, Port, Protocol, Settings};
 pub use status::Status;
-pub use switch::{AppState, GateSwitch, Startup};
+pub use switch::{AppState, AppWork, GateSwitch, Startup};
 
 use router::Router;
 

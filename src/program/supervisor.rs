@@ -20,6 +20,7 @@
 //! * Where the system allows it, the child runs in its own cgroup, which the kernel kills as a whole ([`Containment`]).
 //! * If wrapper and watchdog die together, the reaper kills the remaining processes.
 //! * If the wrapper has died, the reaper releases its lock once no process is left.
+//! * If the wrapper's thread is blocked, the election lets the lock expire ([`step_down_if_stalled`]).
 //! * [`StopPlan`] schedules the stop signal and SIGKILL so that every process is dead before the deadline.
 //!
 //! One risk remains: if wrapper, watchdog and child are all stopped at once and continued later, the child may act
@@ -39,6 +40,7 @@ mod containment;
 mod cgroup;
 mod reaper;
 pub(crate) mod instance_lock;
+mod stall;
 mod state;
 mod stop_signals;
 mod terminal;
@@ -56,6 +58,7 @@ pub use forward::FORWARDED;
 pub use inherited::{Inherited, unblock_signals};
 pub use panic::{end_on_panic, restart_on_panic};
 pub use policy::{OnExit, OnLost, Once, StopTarget, Work};
+pub use stall::step_down_if_stalled;
 pub use state::WorkState;
 pub use stop_plan::{StopPlan, StopTimes};
 pub use stop_signals::StopSignals;

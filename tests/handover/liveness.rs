@@ -1,12 +1,16 @@
 //! A wrapped app that hangs or fails its checks.
 
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use test_support::{HttpConnection, ReplicaOptions, SOON, Servers, TempDir, boot_ms, eventually, figure, stays_true};
+use test_support::{
+    HttpConnection, Process, ReplicaOptions, SOON, Servers, TempDir, boot_ms, eventually, figure, stays_true,
+};
 
-use crate::diagnosis::assert_every_tool_names;
+use crate::callers::connect;
+use crate::diagnosis::{assert_every_tool_names, wait_for_output};
 use crate::nodes::start_nodes;
 use crate::pod::{Pod, Ports, Template};
 use crate::programs::program;
@@ -175,4 +179,106 @@ fn an_app_that_closes_its_port_and_then_exits_keeps_its_exit_code() {
     assert_eq!(get(&a.app_address(), "/quit"), Some(200));
     assert_eq!(a.sidecar.wait_exit(SOON), 7);
     assert_eq!(a.sidecar.wait_for_message("stepping down", 1, SOON).text("reason"), "child-exited");
+}
+
+#[test]
+#[ignore = "needs Go: make test"]
+fn a_hung_app_gets_its_signal_at_once_although_a_request_is_unanswered() {
+    let template = Template { args: &["--stop-timeout", "300s"], ..UNRELIABLE };
+    let (_nodes, [a, b]) = template.pair_of(start_probed);
+    wait_for_checks(&a, 2);
+    deadlock(&a);
+    let mut unanswered = connect(&a);
+    unanswered.send(b"GET /login HTTP/1.1\r\nHost: app\r\n\r\n").unwrap();
+    let failed = a.sidecar.wait_for_message("app not serving: stepping down", 1, SOON).at();
+    let took = a.sidecar.wait_for_message("stopping program", 1, SOON).at() - failed;
+    assert!(took <= 1000, "the signal came {took} ms after the failed check");
+    assert_eq!(unanswered.read_response(false).unwrap().header("redleader-error"), Some("connection-lost"));
+    assert_eq!(get(&b.address(), "/login"), Some(200));
+    figure("a hung app with an unanswered request", &format!("signalled {took} ms after the failed check"));
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn after_a_failed_check_the_probes_shorter_termination_grace_period_applies() {
+    let nodes = start_nodes();
+    let directory = TempDir::new();
+    let trapped = directory.join("trapped");
+    let template = Template { args: &["--stop-timeout", "300s"], protocol: None, ..UNRELIABLE };
+    let probe = r#"{"exec": {"command": ["false"]}, "failureThreshold": 1, "terminationGracePeriodSeconds": 2}"#;
+    let startup = format!("file:{}", trapped.display());
+    let replica =
+        template.replica("a", &nodes.urls()).args(["--proxy-startup-check", &startup, "--liveness-check", probe]);
+    let script = format!("trap '' TERM; touch {}; exec sleep 600", trapped.display());
+    let a = template.start_around(replica, |_| ["sh", "-c", &script].map(String::from).to_vec());
+    let failed = a.sidecar.wait_for_message("liveness check failed", 1, SOON).at();
+    let took = a.sidecar.wait_for_message("program killed", 1, SOON).at() - failed;
+    assert!(took > 1000, "the app was killed after {took} ms");
+}
+
+#[test]
+#[ignore = "needs Go: make test"]
+fn status_fails_with_the_cause_while_a_liveness_check_fails_and_while_the_app_is_stopped() {
+    let nodes = start_nodes();
+    let directory = TempDir::new();
+    let alive = directory.write("alive", "");
+    let template =
+        Template { args: &["--stop-timeout", "300s"], app_env: &[("SAVE_MS", "600000")], ..Template::LONG_TTL };
+    let probe =
+        format!(r#"{{"exec": {{"command": ["test", "-e", {alive:?}]}}, "periodSeconds": 1, "failureThreshold": 8}}"#);
+    let replica = template.replica("a", &nodes.urls()).args(["--proxy-startup-check", "/", "--liveness-check", &probe]);
+    let a = template.start_wrapper_with(replica);
+    a.sidecar.wait_for_message("app serving", 1, SOON);
+    wait_for_output(&a, &nodes, &["status"], 0, &[]);
+
+    std::fs::remove_file(&alive).unwrap();
+    wait_for_output(&a, &nodes, &["status"], 1, &["--liveness-check fails"]);
+    assert_eq!(get(&a.address(), "/"), Some(200), "the app gets requests until the threshold");
+    a.sidecar.wait_for_message("stopping program", 1, SOON);
+    let status = a.inspect(&["status"], &nodes);
+    assert!(status.code == 1 && status.stdout.contains("--liveness-check fails"), "{status:?}");
+}
+
+#[test]
+#[ignore = "needs Go: make test"]
+fn replicas_whose_apps_always_fail_their_check_pause_longer_each_time() {
+    let probe = r#"{"exec": {"command": ["false"]}, "failureThreshold": 1}"#;
+    let nodes = start_nodes();
+    let [a, _b] = ["a", "b"].map(|identity| {
+        let checks = ["--proxy-startup-check", "/login", "--liveness-check", probe];
+        let template = Template { ttl: 2000, ..UNRELIABLE };
+        start(template, template.replica(identity, &nodes.urls()).args(checks), Ports::claim())
+    });
+    let elected = |count| a.sidecar.wait_elected(count, SOON * 2).at();
+    for (count, cooldown) in [(1, 1000), (2, 2000), (3, 4000), (4, 8000)] {
+        let pause = elected(count + 1) - elected(count);
+        assert!(pause >= cooldown, "leadership {count} was followed by the next after {pause} ms");
+    }
+}
+
+/// A write lease makes every `open` and `exec` of the file wait, as a stalled network file system does.
+#[test]
+#[ignore = "needs Python: make test"]
+fn a_check_whose_program_cannot_be_loaded_times_out_and_the_app_is_replaced() {
+    const HOLD_LEASE: &str = "import fcntl, os, signal, sys; signal.signal(signal.SIGIO, signal.SIG_IGN); \
+        fcntl.fcntl(os.open(sys.argv[1], os.O_RDONLY), fcntl.F_SETLEASE, fcntl.F_WRLCK); \
+        print('held', flush=True); sys.stdin.read()";
+    let directory = TempDir::new();
+    let check = directory.join("check");
+    std::fs::copy("/bin/true", &check).unwrap();
+    let mut command = Command::new("python3");
+    command.args(["-c", HOLD_LEASE]).arg(&check);
+    let holder = Process::start("python3", command);
+    eventually("the lease is held", SOON, || holder.stdout().pop());
+
+    let nodes = start_nodes();
+    let probe = format!(r#"{{"exec": {{"command": [{check:?}]}}, "periodSeconds": 1}}"#);
+    let checks = ["--proxy-startup-check", "/login", "--liveness-check", &probe];
+    let a = start(UNRELIABLE, UNRELIABLE.replica("a", &nodes.urls()).args(checks), Ports::claim());
+    a.sidecar.wait_elected(1, SOON);
+    let b = start(UNRELIABLE, UNRELIABLE.replica("b", &nodes.urls()), Ports::claim());
+    let warning = a.sidecar.wait_for_message("app not serving: stepping down", 1, SOON);
+    assert_eq!(warning.text("reason"), "--liveness-check fails: no answer within 1s");
+    b.sidecar.wait_elected(1, SOON);
+    assert_eq!(get(&a.address(), "/login"), Some(200));
 }

@@ -12,11 +12,13 @@
 
 mod abandoned;
 mod callers;
+mod check_output;
 mod curl;
 mod dead_app;
 mod diagnosis;
 mod drain;
 mod etcd;
+mod exit_on_failure;
 mod failing_start;
 mod fast_failover;
 mod faults;
@@ -32,6 +34,7 @@ mod liveness;
 mod nodes;
 mod pod;
 mod programs;
+mod readiness;
 mod recovery;
 mod repeated;
 mod resends;

@@ -70,6 +70,7 @@ mod wrapper {
     mod exits;
     mod inherited;
     mod once;
+    mod stalls;
     mod surviving_children;
     pub mod environments;
     mod supervision;

@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Debug, Display};
 
+use crate::app_fault::{AppFault, as_field};
+
 /// The state of one replica, as `redleader replicas` lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "program", derive(serde::Serialize), serde(rename_all = "camelCase"))]
@@ -21,7 +23,13 @@ pub struct ReplicaInfo {
     /// The reason why the replica does not campaign, if any.
     pub not_campaigning: Option<String>,
     /// The reason why the replica's app does not serve, if one is known.
-    pub app_fault: Option<String>,
+    #[cfg_attr(feature = "program", serde(serialize_with = "as_text"))]
+    pub app_fault: Option<AppFault>,
+}
+
+#[cfg(feature = "program")]
+fn as_text<S: serde::Serializer>(fault: &Option<AppFault>, serializer: S) -> Result<S::Ok, S::Error> {
+    serde::Serialize::serialize(&fault.as_ref().map(AppFault::to_string), serializer)
 }
 
 /// A replica in this process.
@@ -45,7 +53,10 @@ impl ReplicaInfo {
             uptime_ms: fields.next()?.parse().ok()?,
             not_campaigning: optional(fields.next()?),
             // Releases before 0.5.0 do not send this field.
-            app_fault: fields.next().and_then(optional),
+            app_fault: fields
+                .next()
+                .filter(|text| !text.is_empty())
+                .map(|text| AppFault::from_fields(fields).unwrap_or_else(|| AppFault::from_released_text(text))),
         })
     }
 }
@@ -55,10 +66,11 @@ impl Display for ReplicaInfo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { identity, role, priority, zone, version, uptime_ms, not_campaigning, app_fault } = self;
         let zone = zone.as_deref().unwrap_or_default();
-        // Only the reasons are free text, which can contain a path.
-        let plain = |text: &str| text.replace(['\t', '\n'], " ");
-        let reason = plain(not_campaigning.as_deref().unwrap_or_default());
+        let reason = as_field(not_campaigning.as_deref().unwrap_or_default());
         write!(f, "{identity}\t{role}\t{priority}\t{zone}\t{version}\t{uptime_ms}\t{reason}")?;
-        app_fault.as_deref().map_or(Ok(()), |fault| write!(f, "\t{}", plain(fault)))
+        let Some(fault) = app_fault else { return Ok(()) };
+        // An empty text means that there is no fault.
+        let text = Some(fault.to_string()).filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned());
+        write!(f, "\t{}\t{}", as_field(&text), fault.to_fields())
     }
 }

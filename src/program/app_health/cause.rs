@@ -7,20 +7,33 @@ use thiserror::Error;
 
 /// The remedy for a CMD that has failed.
 pub const AFTER_EXIT: &str = "read CMD's output in the replica's log; --on-exit sets what follows an exit";
+/// The remedy for any failure with `--exit-on-failure`, after which the log is that of an earlier container.
+pub const AFTER_RESTART: &str = "once the container has restarted, read CMD's output with `kubectl logs --previous`";
 
-/// The reason why the app does not serve. A check's variant has the message of its last failure.
+/// The result of a check that has failed.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{reason}")]
+pub(crate) struct CheckFault {
+    pub(super) reason: String,
+    /// The end of a command's output. It may contain secrets, so only the log shows it.
+    pub(super) output: Option<String>,
+}
+
+/// The reason why the app does not serve. A check's variant has its last result.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub(crate) enum Cause {
     #[error("{0}")]
     Refused(Refused),
     #[error("--proxy-startup-check has not passed: {0}")]
-    StartupCheck(String),
+    StartupCheck(CheckFault),
+    #[error("--readiness-check has not passed: {0}")]
+    ReadinessCheck(CheckFault),
     #[error("--liveness-check has not passed: {0}")]
-    NeverLive(String),
+    NeverLive(CheckFault),
     #[error("--liveness-check fails: {0}")]
-    LivenessCheck(String),
+    LivenessCheck(CheckFault),
     #[error("--app-ready fails: {0}")]
-    HealthCheck(String),
+    HealthCheck(CheckFault),
     #[error("CMD exited with code {0}")]
     Exit(u8),
 }
@@ -29,10 +42,17 @@ impl Cause {
     /// Returns the remedy, which names the flag to change.
     pub(super) const fn advice(&self) -> &'static str {
         match self {
-            Self::Refused(_) => "make the app listen there, or correct its address in --proxy",
+            Self::Refused(_) => {
+                "make the app listen there, or correct its address in --proxy; if it needs longer to open its port, \
+                 raise --app-grace"
+            }
             Self::StartupCheck(_) => {
                 "if the app needs longer to start, raise --app-grace or the probe's failureThreshold; otherwise \
                  correct --proxy-startup-check"
+            }
+            Self::ReadinessCheck(_) => {
+                "read the app's log; if requests should wait longer for it, raise --app-grace; otherwise correct \
+                 --readiness-check"
             }
             Self::NeverLive(_) => {
                 "if the app needs longer to start, raise --app-grace or the probe's initialDelaySeconds; otherwise \
@@ -43,6 +63,27 @@ impl Cause {
             }
             Self::HealthCheck(_) => "repair the app or its dependency, or correct --app-ready",
             Self::Exit(_) => AFTER_EXIT,
+        }
+    }
+
+    /// Returns the remedy after a failure that ends the process.
+    pub(super) fn advice_at_exit(&self) -> String {
+        if matches!(self, Self::Exit(_)) {
+            AFTER_RESTART.to_owned()
+        } else {
+            format!("{}; {AFTER_RESTART}", self.advice())
+        }
+    }
+
+    /// Returns the end of the output of a check's command.
+    pub(super) fn output(&self) -> Option<&str> {
+        match self {
+            Self::StartupCheck(fault)
+            | Self::ReadinessCheck(fault)
+            | Self::NeverLive(fault)
+            | Self::LivenessCheck(fault)
+            | Self::HealthCheck(fault) => fault.output.as_deref(),
+            Self::Refused(_) | Self::Exit(_) => None,
         }
     }
 }

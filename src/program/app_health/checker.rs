@@ -6,7 +6,8 @@ use tokio::time::timeout;
 
 use super::blocking::BlockingCall;
 use super::check::Check;
-use super::failure::Failure;
+use super::command::Output;
+use super::failure::{FailedCheck, Failure};
 use super::{command, http};
 use crate::program::cli::Environment;
 
@@ -24,20 +25,22 @@ impl Checker {
     }
 
     /// Checks the app once. Cancel safe: at most one hung system call is left behind.
-    pub(super) async fn check_within(&mut self, limit: Duration) -> Result<(), Failure> {
-        timeout(limit, self.check()).await.unwrap_or(Err(Failure::Timeout(limit)))
+    pub(super) async fn check_within(&mut self, limit: Duration) -> Result<(), FailedCheck> {
+        let mut output = Output::default();
+        let result = timeout(limit, self.check(limit, &mut output)).await.unwrap_or(Err(Failure::Timeout(limit)));
+        result.map_err(|failure| FailedCheck { failure, output: output.into_text() })
     }
 
-    async fn check(&mut self) -> Result<(), Failure> {
+    async fn check(&mut self, limit: Duration, output: &mut Output) -> Result<(), Failure> {
         match &self.check {
-            Check::Http(url) => http::get(url, &mut self.call).await,
-            Check::HttpGet { url, headers } => http::probe(url, headers, &mut self.call).await,
+            Check::Http(url) => http::get(url, limit, &mut self.call).await,
+            Check::HttpGet { url, headers } => http::probe(url, headers, limit, &mut self.call).await,
             Check::Tcp { host, port } => http::connect(host, *port, &mut self.call).await.map(drop),
             Check::File(path) => {
                 let path = path.clone();
                 self.call.run(move || std::fs::metadata(path).map(drop)).await.map_err(Failure::File)
             }
-            Check::Exec(words) => command::run(words, &self.environment).await,
+            Check::Exec(words) => command::run(words, &self.environment, output).await,
         }
     }
 }

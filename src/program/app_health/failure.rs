@@ -7,7 +7,22 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use thiserror::Error;
 
+use super::cause::CheckFault;
 use crate::program::http::client::ClientError;
+
+/// One failed run of a check.
+#[derive(Debug)]
+pub(super) struct FailedCheck {
+    pub(super) failure: Failure,
+    /// The end of a command's output, if it has written any.
+    pub(super) output: Option<String>,
+}
+
+impl From<FailedCheck> for CheckFault {
+    fn from(FailedCheck { failure, output }: FailedCheck) -> Self {
+        Self { reason: failure.to_string(), output }
+    }
+}
 
 /// The reason why a health check failed.
 #[derive(Debug, Error)]

@@ -1,6 +1,8 @@
-//! The checks over the network. An HTTP check sends a GET request, and reads only the head of the response.
+//! The checks over the network. An HTTP check sends a GET request, and its result depends only on the head of the
+//! response.
 
 use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::time::Duration;
 
 use axum::http::header::{HOST, LOCATION};
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
@@ -10,23 +12,32 @@ use url::{Host, Url};
 use super::blocking::BlockingCall;
 use super::failure::Failure;
 use super::tls;
-use crate::program::http::client::{self, Response};
+use crate::clock::{self, Moment};
+use crate::program::http::client::{self, ReadBody, Response};
 
 /// The kubelet's limit of requests in one check.
 const MAX_REQUESTS: usize = 10;
+/// The kubelet's limit of a body. An app whose body is not read logs a broken pipe.
+const MAX_BODY_BYTES: usize = 10 * 1024;
 
 /// Passes if the status is 2xx.
-pub(super) async fn get(url: &Url, call: &mut BlockingCall) -> Result<(), Failure> {
-    let status = request(url, &HeaderMap::new(), call).await?.status;
+pub(super) async fn get(url: &Url, limit: Duration, call: &mut BlockingCall) -> Result<(), Failure> {
+    let status = request(url, &HeaderMap::new(), end_of_body(limit), call).await?.status;
     if status.is_success() { Ok(()) } else { Err(Failure::Status(status)) }
 }
 
 /// Applies the kubelet's rules: follows redirects on the same host, and passes if the last status is 200 to 399.
-pub(super) async fn probe(first: &Url, headers: &HeaderMap, call: &mut BlockingCall) -> Result<(), Failure> {
+pub(super) async fn probe(
+    first: &Url,
+    headers: &HeaderMap,
+    limit: Duration,
+    call: &mut BlockingCall,
+) -> Result<(), Failure> {
+    let read_until = end_of_body(limit);
     let mut url = first.clone();
     let mut headers = headers.clone();
     for _ in 0..MAX_REQUESTS {
-        let response = request(&url, &headers, call).await?;
+        let response = request(&url, &headers, read_until, call).await?;
         let status = response.status;
         let Some(location) = location(&response) else {
             return if status.is_success() || status.is_redirection() { Ok(()) } else { Err(Failure::Status(status)) };
@@ -46,6 +57,11 @@ pub(super) async fn probe(first: &Url, headers: &HeaderMap, call: &mut BlockingC
     Err(Failure::Redirect("it is the tenth in a row"))
 }
 
+/// Returns the time at which a check with this timeout stops reading bodies, so that a slow one cannot fail it.
+fn end_of_body(limit: Duration) -> Moment {
+    clock::now() + limit / 2
+}
+
 /// Returns the target of a redirect that clients follow.
 fn location(response: &Response) -> Option<String> {
     let followed = [
@@ -59,7 +75,12 @@ fn location(response: &Response) -> Option<String> {
     Some(String::from_utf8_lossy(target.as_bytes()).into_owned())
 }
 
-async fn request(url: &Url, headers: &HeaderMap, call: &mut BlockingCall) -> Result<Response, Failure> {
+async fn request(
+    url: &Url,
+    headers: &HeaderMap,
+    read_until: Moment,
+    call: &mut BlockingCall,
+) -> Result<Response, Failure> {
     let host = url.host().map_or(Host::Domain(String::new()), |host| host.to_owned());
     let stream = connect(&host, url.port_or_known_default().unwrap_or(80), call).await?;
     let authority = url.port().map_or_else(|| host.to_string(), |port| format!("{host}:{port}"));
@@ -69,11 +90,12 @@ async fn request(url: &Url, headers: &HeaderMap, call: &mut BlockingCall) -> Res
     for (name, _) in headers.iter().filter(|(name, value)| value.is_empty() && **name != HOST) {
         request.headers_mut().remove(name);
     }
+    let read = || ReadBody::Discard { bytes: MAX_BODY_BYTES, within: read_until.since(clock::now()) };
     if url.scheme() == "https" {
         let stream = tls::connect(stream, url.domain()).await.map_err(Failure::Tls)?;
-        return Ok(client::send(stream, request, None).await?);
+        return Ok(client::send(stream, request, read()).await?);
     }
-    Ok(client::send(stream, request, None).await?)
+    Ok(client::send(stream, request, read()).await?)
 }
 
 /// Opens a TCP connection.

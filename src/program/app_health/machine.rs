@@ -8,7 +8,7 @@
 //! ```
 //!
 //! A verdict in any phase of a leadership leads to `Failed`, and the end of the leadership to `Standby`.
-//! [`Machine::verdict`] is the only place that decides that a leader's app has failed.
+//! [`Machine::verdict`] is the only place that ends a leadership because of the leader's checks.
 
 mod observation;
 mod action;
@@ -21,6 +21,7 @@ mod tests;
 use std::time::Duration;
 
 use super::cause::Cause;
+use super::probe::Probe;
 use super::settings::{AppReady, WatchedApp};
 use crate::clock::Moment;
 use crate::program::proxy::Startup;
@@ -32,8 +33,10 @@ use redleader_core::event::StepDown;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
 
-/// The cooldown after a startup check has timed out, in which another replica can win.
+/// The cooldown after the first failed check, in which another replica can win.
 const COOLDOWN: Duration = Duration::from_secs(1);
+/// The longest cooldown, which is also the longest backoff after an exit of CMD.
+const MAX_COOLDOWN: Duration = Duration::from_mins(1);
 /// The time for which an app must serve until its next failure no longer counts as one in a row.
 const RECOVERED_AFTER: Duration = Duration::from_mins(1);
 /// The time for which a standby reports the last failure of CMD, which it cannot check again.
@@ -58,6 +61,15 @@ enum Phase {
     Failed,
 }
 
+/// The stages of an outage, each of which is logged once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Outage {
+    Start,
+    /// Only the readiness check is missing.
+    Unready,
+    Fault,
+}
+
 /// The app's consecutive failures on this replica, across leaderships.
 #[derive(Clone, Debug)]
 struct Failures {
@@ -70,6 +82,8 @@ struct Failures {
 struct Verdict {
     reason: StepDown,
     cause: Option<Cause>,
+    /// The `terminationGracePeriodSeconds` of the probe that has failed.
+    termination_grace: Option<Duration>,
 }
 
 /// The app's health on one replica.
@@ -79,12 +93,14 @@ pub(super) struct Machine {
     campaign: Campaign,
     token: Option<Token>,
     phase: Phase,
-    /// The last finding of the ports or of the startup check, while the app does not serve.
+    /// The last finding of the ports or of the checks that requests wait for, while the app does not serve.
     fault: Option<Cause>,
+    /// True if the startup check has passed in this phase. The start budget then ends nothing.
+    has_passed_startup: bool,
     /// The start of the outage, or the last time in it at which a port was open.
     open_at: Moment,
-    /// True if the outage was last logged as a start, and false if as a fault.
-    logged_as_start: Option<bool>,
+    /// The way in which the outage was last logged.
+    logged_as: Option<Outage>,
     liveness: Option<Liveness>,
     failures: Option<Failures>,
 }
@@ -97,8 +113,9 @@ impl Machine {
             token: None,
             phase: Phase::Standby,
             fault: None,
+            has_passed_startup: false,
             open_at: now,
-            logged_as_start: None,
+            logged_as: None,
             liveness: None,
             failures: None,
         }
@@ -114,8 +131,9 @@ impl Machine {
             Observation::Health(result) => actions = self.campaign.handle_health(result),
             Observation::Presence(presence) => actions = self.campaign.handle_presence(presence, situation),
             Observation::Started => self.handle_start(now),
-            Observation::Startup(Ok(())) => actions.extend(self.handle_serving(now).map(Action::Log)),
-            Observation::Startup(Err(cause)) => actions.extend(self.handle_fault(cause, now).map(Action::Log)),
+            Observation::StartupPassed => self.handle_startup_passed(),
+            Observation::Serving => actions.extend(self.handle_serving(now).map(Action::Log)),
+            Observation::NotServing(cause) => actions.extend(self.handle_fault(cause, now).map(Action::Log)),
             Observation::PortsClosed if matches!(self.phase, Phase::Serving { .. }) => {
                 self.enter(Phase::Reopening { since: now }, now);
             }
@@ -158,9 +176,10 @@ impl Machine {
             self.failures = None;
         }
         self.phase = phase;
+        self.has_passed_startup = false;
         self.fault = None;
         self.open_at = now;
-        self.logged_as_start = None;
+        self.logged_as = None;
     }
 
     fn handle_start(&mut self, now: Moment) {
@@ -177,6 +196,14 @@ impl Machine {
         }
         self.enter(Phase::Exited { since: self.outage_since().unwrap_or(now) }, now);
         self.liveness = None;
+    }
+
+    fn handle_startup_passed(&mut self) {
+        self.has_passed_startup = true;
+        if self.app.startup_check.is_some() {
+            self.fault.take_if(|fault| matches!(fault, Cause::StartupCheck(_)));
+            self.liveness.iter_mut().for_each(Liveness::arm);
+        }
     }
 
     fn handle_serving(&mut self, now: Moment) -> Option<Event> {
@@ -216,17 +243,29 @@ impl Machine {
             self.open_at = now;
         }
         self.fault = Some(cause.clone());
-        let is_start = !self.is_refusing(now);
-        if self.logged_as_start.replace(is_start) == Some(is_start) {
+        let outage = if !self.is_starting(now) {
+            Outage::Fault
+        } else if matches!(cause, Cause::ReadinessCheck(_)) {
+            Outage::Unready
+        } else {
+            Outage::Start
+        };
+        if self.logged_as.replace(outage) == Some(outage) {
             return None;
         }
-        Some(if is_start { Event::Starting(cause) } else { Event::NotServing(cause) })
+        Some(if outage == Outage::Fault { Event::NotServing(cause) } else { Event::Starting(cause) })
     }
 
     /// Returns true if the app's ports are closed, and a slow start does not explain that.
     fn is_refusing(&self, now: Moment) -> bool {
         let is_closed = matches!(self.fault, Some(Cause::Refused(_)));
         is_closed && (matches!(self.phase, Phase::Reopening { .. }) || self.is_overdue(now))
+    }
+
+    /// Returns true if the app does not serve, and may be expected to soon.
+    fn is_starting(&self, now: Moment) -> bool {
+        let stays_unready = matches!(self.fault, Some(Cause::ReadinessCheck(_))) && self.is_overdue(now);
+        self.outage_since().is_some() && !self.is_refusing(now) && !stays_unready
     }
 
     const fn outage_since(&self) -> Option<Moment> {
@@ -249,22 +288,25 @@ impl Machine {
         if is_ending && !self.app.has_command {
             return None;
         }
-        let because = |reason| Some(Verdict { reason, cause: self.fault.clone() });
+        let because = |reason, probe: Option<&Probe>, cause| {
+            Some(Verdict { reason, cause, termination_grace: probe.and_then(|probe| probe.termination_grace) })
+        };
         if self.dead_since().is_some_and(|since| now.since(since) >= self.app.dead_after) {
-            return because(StepDown::AppUnhealthy);
+            return because(StepDown::AppUnhealthy, None, self.fault.clone());
         }
         if let Some(cause) = self.liveness.as_ref().and_then(Liveness::verdict) {
-            return Some(Verdict { reason: StepDown::AppUnhealthy, cause: Some(cause) });
+            return because(StepDown::AppUnhealthy, self.app.liveness_check.as_ref(), Some(cause));
         }
         // The budget ends only with a failed check, because the next one may pass.
         if self.fault.is_none() || !self.is_overdue(now) {
             return None;
         }
-        match self.app.startup() {
-            Startup::Check => because(StepDown::HookFailed),
+        match &self.app.startup_check {
+            Some(_) if self.has_passed_startup => None,
+            Some(probe) => because(StepDown::HookFailed, Some(probe), self.fault.clone()),
             // A step-down kills CMD, so one that needs longer would never start on any replica.
-            Startup::OpenPort => None,
-            Startup::Unobserved => because(StepDown::AppUnhealthy).filter(|_| self.app.steps_down_if_dead),
+            None if self.app.has_command || !self.app.steps_down_if_dead => None,
+            None => because(StepDown::AppUnhealthy, None, self.fault.clone()),
         }
     }
 
@@ -275,7 +317,8 @@ impl Machine {
         closed_since.into_iter().chain(self.campaign.missing_since()).min()
     }
 
-    fn step_down(&mut self, Verdict { reason, cause }: Verdict, now: Moment) -> Vec<Action> {
+    fn step_down(&mut self, verdict: Verdict, now: Moment) -> Vec<Action> {
+        let Verdict { reason, cause, termination_grace } = verdict;
         self.enter(Phase::Failed, now);
         self.liveness = None;
         self.campaign.forget_presence();
@@ -285,10 +328,25 @@ impl Machine {
             self.fault = Some(cause.clone());
             actions.push(Action::Log(Event::SteppingDown { cause, failures: self.failure_count() }));
         }
-        // The election has a cooldown of its own for an unhealthy app.
-        let cooldown = if reason == StepDown::HookFailed { COOLDOWN } else { Duration::ZERO };
-        actions.push(Action::Request(Request::Resign { reason, cooldown }));
+        if self.app.has_command {
+            actions.push(Action::StopCommand { termination_grace });
+        }
+        actions.push(Action::Request(Request::Resign { reason, cooldown: self.cooldown(reason) }));
         actions
+    }
+
+    /// Returns the cooldown after a verdict. The election has one of its own for an unhealthy app, but ends that when
+    /// another replica leads, so replicas whose CMD fails would take turns without a pause.
+    fn cooldown(&self, reason: StepDown) -> Duration {
+        if reason == StepDown::HookFailed {
+            return COOLDOWN;
+        }
+        if !self.app.has_command {
+            return Duration::ZERO;
+        }
+        let doublings = self.failure_count().saturating_sub(1);
+        // Within the app grace, a replica whose app has recovered must be able to lead (rule 28).
+        COOLDOWN.saturating_mul(2_u32.saturating_pow(doublings)).min(self.app.grace).min(MAX_COOLDOWN)
     }
 
     fn count_failure(&mut self, last: Cause, at: Moment) {

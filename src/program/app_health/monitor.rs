@@ -1,6 +1,7 @@
 //! Feeds observations to the state machine, and performs its actions.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use tokio::sync::watch;
 use tracing::{info, warn};
@@ -14,11 +15,20 @@ use crate::program::kubernetes::OwnPod;
 use crate::program::proxy::GateSwitch;
 use redleader_core::reply::Token;
 
+/// A CMD that has failed a check, or has closed its ports.
+#[derive(Clone, Copy, Debug)]
+pub struct FailedApp {
+    token: Token,
+    /// The time that CMD gets to exit, if that is less than the stop timeout.
+    pub termination_grace: Option<Duration>,
+}
+
 /// The app's health on this replica, which the checks and the wrapper share.
 #[derive(Debug)]
 pub struct AppMonitor {
     machine: Mutex<Machine>,
     has_command: bool,
+    failed: Mutex<Option<FailedApp>>,
     /// The leadership in which CMD is running.
     pub(super) command: watch::Sender<Option<Token>>,
     pub(super) gate: Option<Arc<GateSwitch>>,
@@ -39,7 +49,16 @@ impl AppMonitor {
         pod: OwnPod,
     ) -> Self {
         let machine = Mutex::new(Machine::new(app.clone(), ready, clock::now()));
-        Self { machine, has_command: app.has_command, command: watch::Sender::new(None), gate, watch, pod, requests }
+        Self {
+            machine,
+            has_command: app.has_command,
+            failed: Mutex::default(),
+            command: watch::Sender::new(None),
+            gate,
+            watch,
+            pod,
+            requests,
+        }
     }
 
     /// Starts the checks of a CMD that has just started.
@@ -67,6 +86,16 @@ impl AppMonitor {
         self.machine().is_overdue(clock::now())
     }
 
+    /// Returns the failure that has ended the leadership with this token, if any.
+    #[must_use]
+    pub fn failure_in(&self, token: Token) -> Option<FailedApp> {
+        self.failed().filter(|failed| failed.token == token)
+    }
+
+    fn failed(&self) -> MutexGuard<'_, Option<FailedApp>> {
+        self.failed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(super) fn machine(&self) -> MutexGuard<'_, Machine> {
         self.machine.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -84,6 +113,10 @@ impl AppMonitor {
         for action in self.apply(observation, situation) {
             match action {
                 Action::Log(event) => self.log(&event, situation.token),
+                // The request to step down follows, and wakes the wrapper.
+                Action::StopCommand { termination_grace } => {
+                    *self.failed() = situation.token.map(|token| FailedApp { token, termination_grace });
+                }
                 // An error means that the election has ended, which ends the process.
                 Action::Request(request) => drop(self.requests.send(request).await),
             }
@@ -94,7 +127,7 @@ impl AppMonitor {
     fn apply(&self, observation: Observation, situation: Situation) -> Vec<Action> {
         let mut machine = self.machine();
         let actions = machine.handle(observation, situation);
-        self.watch.set_app_fault(machine.explanation().map(|fault| fault.to_string()));
+        self.watch.set_app_fault(machine.explanation(situation.now));
         if let (Some(gate), Some(token), Some(state)) = (&self.gate, situation.token, machine.app_state(situation.now))
         {
             gate.set_app_state(token, state);
@@ -110,16 +143,19 @@ impl AppMonitor {
             Event::Healthy => info!("app healthy"),
             Event::NotHealthy { failure, failures, is_first_result } => {
                 let hint = (self.has_command && *is_first_result).then_some(CHECK_OF_COMMAND);
-                warn!(reason = %failure, failures, hint, "app not healthy");
+                warn!(reason = %failure, output = failure.output, failures, hint, "app not healthy");
             }
-            Event::Starting(cause) => info!(token, reason = %cause, "app starting"),
-            Event::NotServing(cause) => warn!(token, reason = %cause, hint = cause.advice(), "app not serving"),
+            Event::Starting(cause) => info!(token, reason = %cause, output = cause.output(), "app starting"),
+            Event::NotServing(cause) => {
+                warn!(token, reason = %cause, output = cause.output(), hint = cause.advice(), "app not serving")
+            }
             Event::Serving { after } => info!(token, elapsed_ms = millis(*after), "app serving"),
             Event::LivenessFailed { failure, failures, threshold } => {
-                warn!(token, reason = %failure, failures, threshold, "liveness check failed");
+                warn!(token, reason = %failure, output = failure.output, failures, threshold, "liveness check failed");
             }
             Event::SteppingDown { cause, failures } => {
-                warn!(token, reason = %cause, failures, hint = cause.advice(), "app not serving: stepping down");
+                let hint = cause.advice();
+                warn!(token, reason = %cause, output = cause.output(), failures, hint, "app not serving: stepping down");
             }
         }
     }

@@ -1,4 +1,4 @@
-//! A startup check or a liveness check with its timing, and its form as a Kubernetes `Probe` in JSON.
+//! A startup, readiness or liveness check with its timing, and its form as a Kubernetes `Probe` in JSON.
 
 use std::net::{IpAddr, Ipv6Addr};
 use std::num::NonZeroU16;
@@ -32,12 +32,14 @@ pub struct Probe {
     pub check: Check,
     /// The timeout of one check.
     pub timeout: Duration,
-    /// The interval between two liveness checks.
+    /// The interval between two liveness checks, and the longest one between two other checks.
     pub period: Duration,
-    /// The time after the start of CMD in which no failure of a liveness check counts.
+    /// The time after the start of CMD in which no liveness check runs.
     pub initial_delay: Duration,
     /// The number of consecutive failures after which a liveness check has failed.
     pub failure_threshold: u32,
+    /// The time that CMD gets to exit after this check has failed, if that is less than the stop timeout.
+    pub termination_grace: Option<Duration>,
 }
 
 /// The result of parsing a `Probe`.
@@ -98,6 +100,7 @@ impl Probe {
             period: seconds(DEFAULT_PERIOD),
             initial_delay: Duration::ZERO,
             failure_threshold: DEFAULT_THRESHOLD,
+            termination_grace: None,
         }
     }
 
@@ -125,6 +128,10 @@ impl Probe {
             period: seconds(or_default(fields.period_seconds, DEFAULT_PERIOD)),
             initial_delay: seconds(or_default(fields.initial_delay_seconds, 0)),
             failure_threshold: or_default(fields.failure_threshold, DEFAULT_THRESHOLD),
+            termination_grace: fields
+                .termination_grace_period_seconds
+                .filter(|count| *count != 0)
+                .map(Duration::from_secs),
         };
         Ok(ParsedProbe { probe, is_grpc })
     }
@@ -154,8 +161,7 @@ struct Fields {
     failure_threshold: Option<u32>,
     #[serde(rename = "successThreshold")]
     _success_threshold: Option<u32>,
-    #[serde(rename = "terminationGracePeriodSeconds")]
-    _termination_grace_period_seconds: Option<u64>,
+    termination_grace_period_seconds: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -256,7 +262,8 @@ fn exec(command: Vec<String>) -> Result<Check, ProbeError> {
 
 fn address(host: Option<String>, port: &Value, default: impl Fn(u16) -> IpAddr) -> Result<(Host, u16), ProbeError> {
     let digits = port.as_str().map_or_else(|| port.to_string(), str::to_owned);
-    let invalid = "port must be a number from 1 to 65535: only the Helm charts can look up a port's name";
+    let invalid =
+        "port must be a number from 1 to 65535: only the Helm charts and `redleader inject` can look up a port's name";
     let port = digits.parse::<NonZeroU16>().map_err(|_| ProbeError::Invalid(invalid))?.get();
     let host = host.filter(|host| !host.is_empty()).unwrap_or_else(|| default(port).to_string());
     // Kubernetes writes an IPv6 address without brackets.

@@ -31,12 +31,16 @@ pub struct AppReady {
 pub struct WatchedApp {
     /// The proxy ports, each with the app's address. Empty without the proxy.
     pub ports: Vec<Port>,
-    /// The check that has to pass before the app gets requests.
+    /// The check that has to pass within the start budget, and before the app gets requests or any other check.
     pub startup_check: Option<Probe>,
+    /// The check that has to pass before the app gets requests, however long that takes.
+    pub readiness_check: Option<Probe>,
     /// The check that CMD has to keep passing.
     pub liveness_check: Option<Probe>,
     /// True if the app is CMD, which starts after each election.
     pub has_command: bool,
+    /// True if the process exits after a failure of CMD, with `--exit-on-failure`.
+    pub exits_on_failure: bool,
     /// False if `--app-detect` was set to `off`.
     pub steps_down_if_dead: bool,
     /// The interval of `--app-ready-every`.
@@ -53,10 +57,12 @@ impl WatchedApp {
     /// Returns the event that shows that the app has started.
     #[must_use]
     pub const fn startup(&self) -> Startup {
-        match self.startup_check {
-            Some(_) => Startup::Check,
-            None if self.has_command && !self.ports.is_empty() => Startup::OpenPort,
-            None => Startup::Unobserved,
+        if self.startup_check.is_some() || self.readiness_check.is_some() {
+            Startup::Check
+        } else if self.has_command && !self.ports.is_empty() {
+            Startup::OpenPort
+        } else {
+            Startup::Unobserved
         }
     }
 }

@@ -457,6 +457,9 @@ pub struct DieWithParentArgs {
     /// Report errors as JSON log events.
     #[arg(long)]
     pub json: bool,
+    /// Run a check: stdin is a pipe, to which the error is written if the program cannot be executed.
+    #[arg(long)]
+    pub check: bool,
     /// The PID of the parent.
     pub parent: u32,
     /// The program and its arguments.

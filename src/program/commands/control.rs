@@ -4,12 +4,14 @@ use std::error::Error as _;
 use std::io;
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 
+use crate::app_fault::AppFault;
 use crate::program::commands::CommandOutput;
-use crate::program::http::client::{self, ClientError, Method};
+use crate::program::http::client::{self, ClientError, Method, ReadBody};
 use crate::program::http::{ControlAddress, Faults, Report};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::log;
@@ -100,7 +102,16 @@ pub(super) async fn serving(control: &ControlAddress) -> Serving {
 
 /// Returns the faults that the local replica can find. One of an earlier release, or one that has exited, finds none.
 pub(super) async fn faults(control: &ControlAddress) -> Faults {
-    let body = ask(control, Method::GET, "/faults").await;
+    ask_about_apps(control, "/faults").await
+}
+
+/// Returns the fault of the local replica's own app, if it reports one.
+pub(super) async fn own_fault(control: &ControlAddress) -> Option<AppFault> {
+    ask_about_apps(control, "/fault").await
+}
+
+async fn ask_about_apps<T: DeserializeOwned + Default>(control: &ControlAddress, path: &str) -> T {
+    let body = ask(control, Method::GET, path).await;
     let parse = |body: String| serde_json::from_str(&body).map_err(|_| ControlError::NotRedleader(control.clone()));
     body.and_then(parse).inspect_err(warn_if_unexpected).unwrap_or_default()
 }
@@ -158,7 +169,7 @@ pub async fn exchange(
 ) -> Result<String, ControlError> {
     let at = || control.clone();
     let request = client::request(method, "redleader", path.parse().unwrap_or_default());
-    let answer = client::send(connection, request, Some(MAX_ANSWER_BYTES)).await;
+    let answer = client::send(connection, request, ReadBody::AtMost(MAX_ANSWER_BYTES)).await;
     let answer = answer.map_err(|err| match err {
         ClientError::Head(err) if is_hang_up(&err) => ControlError::HungUp(at()),
         ClientError::Head(_) | ClientError::TooLong(_) => ControlError::NotRedleader(at()),

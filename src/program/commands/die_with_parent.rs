@@ -5,10 +5,12 @@
 
 use std::convert::Infallible;
 use std::ffi::{CString, OsString};
-use std::io;
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::fd::AsFd as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use nix::unistd::execvp;
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
@@ -41,6 +43,7 @@ pub fn exec(args: &DieWithParentArgs) -> io::Error {
         log::finish();
     }
     let error = match &args.inherited {
+        None if args.check => exec_check(Command::new(program).args(rest)),
         None => Command::new(program).args(rest).exec(),
         Some(inherited) => match exec_inheriting(inherited, &args.program) {
             Ok(never) => match never {},
@@ -48,6 +51,18 @@ pub fn exec(args: &DieWithParentArgs) -> io::Error {
         },
     };
     io::Error::new(error.kind(), format!("{}: {error}", program.display()))
+}
+
+/// Executes the command of a check. An exit code could not tell the parent that this has failed, because the command
+/// may exit with any.
+fn exec_check(command: &mut Command) -> io::Error {
+    // This copy is closed by a successful `exec`.
+    let mut to_parent = match io::stdin().as_fd().try_clone_to_owned() {
+        Ok(pipe) => File::from(pipe),
+        Err(error) => return error,
+    };
+    let error = command.stdin(Stdio::null()).exec();
+    to_parent.write_all(error.to_string().as_bytes()).err().unwrap_or(error)
 }
 
 /// Executes the command with the inherited process state. The standard library's `exec` would unblock all signals.

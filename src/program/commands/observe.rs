@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::app_fault::AppFault;
 use crate::program::http::report::Quorum;
-use crate::program::proxy::greeting::{self, Peer, Rejection};
+use crate::program::proxy::greeting::{self, Peer};
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::leadership::{NoLeader, Obstacle, Vote};
 use redleader_core::lower_median;
@@ -69,8 +70,8 @@ impl Holder {
     }
 
     /// Asks a holder with the proxy about its app. Returns `None` if the app serves, or if the holder does not say.
-    pub(super) async fn app_fault(&self, lock: &str) -> Option<Rejection> {
-        greeting::inquire(lock, &self.peer()).await.filter(Rejection::is_about_app)
+    pub(super) async fn app_fault(&self, lock: &str) -> Option<AppFault> {
+        greeting::inquire(lock, &self.peer()).await
     }
 
     /// Returns the leadership that a call to this holder's peer port expects.

@@ -36,7 +36,8 @@ use crate::program::http::{self, Endpoints, Reporter};
 use crate::program::kubernetes::{Publishing, Settings};
 use crate::program::proxy::Proxy;
 use crate::program::supervisor::{
-    Inherited, Programs, StopSignals, Suspension, end_on_panic, is_job, kill_group_at_once, unblock_signals,
+    Inherited, Programs, StopSignals, Suspension, end_on_panic, is_job, kill_group_at_once, step_down_if_stalled,
+    unblock_signals,
 };
 use crate::random;
 use redleader_core::kind::Kind;
@@ -76,6 +77,9 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     let reporting = Reporting::start(publishing, &config, &endpoints);
     drop(runtime_context);
 
+    if work.is_some() {
+        election.spawn(step_down_if_stalled(runtime.handle().clone(), endpoints.requests.clone(), endpoints.ttl));
+    }
     election.start(None);
     let app_ports = config.app_ready.as_ref().and_then(|ready| ready.detect.clone()).unwrap_or_default();
     let components = Components { work, proxy, app_ports, state, reporting, listeners, endpoints };

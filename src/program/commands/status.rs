@@ -6,8 +6,8 @@ use std::time::{Duration, SystemTime};
 use serde::Serialize;
 
 use crate::api_server::{LeaseLock, Origin};
+use crate::app_fault::AppFault;
 use crate::clock;
-use crate::driver::app_fault::AppFault;
 use crate::program::commands::layout::{label, row, wrap};
 use crate::program::commands::observe::{NodeState, Observation, seconds};
 use crate::program::commands::query::LockReader;
@@ -17,7 +17,6 @@ use crate::program::http::report::{HolderKind, Node, Quorum, describe};
 use crate::program::http::{ControlAddress, ReplicaFault};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::lines::Lines;
-use crate::program::proxy::greeting::Rejection;
 use redleader_core::leadership::Vote;
 
 /// Queries every node, and the local replica if there is one.
@@ -41,7 +40,7 @@ async fn show(config: StatusConfig) -> io::Result<CommandOutput> {
         let next = clock::now() + WATCH_EVERY;
         let (mut seen, replica) = tokio::join!(reader.observe(None), replica(control.as_ref(), lock.as_str()));
         add_local_quarantine(&mut seen, replica.as_ref());
-        let apps = Apps::ask(&target, &seen, control.as_ref()).await;
+        let apps = Apps::ask(&target, &seen, control.as_ref(), replica.as_ref()).await;
         let page = page(lock.as_str(), &seen, replica, &apps, origin.as_ref(), output);
         if !watch {
             return Ok(page);
@@ -59,19 +58,30 @@ async fn show(config: StatusConfig) -> io::Result<CommandOutput> {
 /// The state of the replicas' apps.
 #[derive(Default)]
 struct Apps {
-    /// The reason why the app behind the leader's proxy does not serve.
-    of_leader: Option<Rejection>,
+    /// The reason why the leader's app does not serve.
+    of_leader: Option<AppFault>,
     /// The faults of the other replicas, if they may explain why nothing serves.
     of_others: Vec<ReplicaFault>,
 }
 
 impl Apps {
-    async fn ask(target: &Target, seen: &Observation, control: Option<&ControlAddress>) -> Self {
+    async fn ask(
+        target: &Target,
+        seen: &Observation,
+        control: Option<&ControlAddress>,
+        local: Option<&serde_json::Value>,
+    ) -> Self {
         let Some(holder) = seen.holder() else {
             return Self { of_leader: None, of_others: app_faults::of_replicas(target, seen, control).await };
         };
-        // A roll call involves every replica, which would be too much for each check of a healthy lock.
-        let Some(of_leader) = holder.app_fault(target.lock.as_str()).await else { return Self::default() };
+        // A roll call involves every replica, which would be too much for each check of a healthy lock. A leader
+        // without the proxy can therefore be asked only on its own host.
+        let is_local = local.is_some_and(|report| report["identity"].as_str() == holder.owner.identity());
+        let of_leader = match control {
+            Some(control) if is_local && holder.owner.address().is_none() => control::own_fault(control).await,
+            Some(_) | None => holder.app_fault(target.lock.as_str()).await,
+        };
+        let Some(of_leader) = of_leader else { return Self::default() };
         let mut of_others = app_faults::of_replicas(target, seen, control).await;
         of_others.retain(|other| holder.owner.identity() != Some(&other.identity));
         Self { of_leader: Some(of_leader), of_others }
@@ -80,10 +90,8 @@ impl Apps {
     /// Returns true if the leader's app serves, or is starting and has not failed on any replica before.
     fn is_healthy(&self) -> bool {
         let Some(of_leader) = &self.of_leader else { return true };
-        let has_failed = |fault: &str| AppFault::parse(fault).failures > 0;
-        let has_any_failed =
-            has_failed(&of_leader.to_string()) || self.of_others.iter().any(|it| has_failed(&it.fault));
-        of_leader.is_starting() && !has_any_failed
+        let has_any_failed = of_leader.failures > 0 || self.of_others.iter().any(|other| other.fault.failures > 0);
+        of_leader.is_starting && !has_any_failed
     }
 }
 

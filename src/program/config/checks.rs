@@ -1,4 +1,4 @@
-//! Parses the startup check and the liveness check, and derives the settings with which the leader watches its app.
+//! Parses the startup, readiness and liveness checks, and derives the settings with which the leader watches its app.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -10,8 +10,10 @@ use crate::program::config::app;
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
 use crate::program::proxy::Settings;
+use crate::program::supervisor::{OnExit, Work};
 
 const STARTUP: &str = "--proxy-startup-check";
+const READINESS: &str = "--readiness-check";
 const LIVENESS: &str = "--liveness-check";
 
 /// The form in which a check was given.
@@ -26,6 +28,7 @@ pub(super) fn watched_app(
     args: &RunArgs,
     ready: &AppReady,
     proxy: Option<&Settings>,
+    work: Option<&Work>,
     stop_timeout: Duration,
     errors: &mut ConfigErrors,
 ) -> WatchedApp {
@@ -38,6 +41,10 @@ pub(super) fn watched_app(
     if !has_command && args.app.liveness_check.is_some() {
         errors.add(LIVENESS, ValueError::Needs("a program: add `-- CMD`, or use --app-ready for a sidecar's app"));
     }
+    if !has_command && args.app.readiness_check.is_some() {
+        let remedy = "a program: add `-- CMD`, or use --proxy-startup-check for a sidecar's app";
+        errors.add(READINESS, ValueError::Needs(remedy));
+    }
     if !has_command && args.proxy.proxy.is_empty() && args.proxy.proxy_startup_check.is_some() {
         errors.add(STARTUP, ValueError::Invalid("has no effect without --proxy or CMD: set both or neither"));
     }
@@ -45,22 +52,25 @@ pub(super) fn watched_app(
     let is_proxy_valid = proxy.is_some() || args.proxy.proxy.is_empty();
     let mut read = |flag, text: Option<&str>| probe(flag, text.filter(|_| is_proxy_valid), proxy, errors);
     let startup = read(STARTUP, args.proxy.proxy_startup_check.as_deref());
+    let readiness = read(READINESS, args.app.readiness_check.as_deref());
     let liveness = read(LIVENESS, args.app.liveness_check.as_deref()).map(|(probe, _)| probe);
 
     // A plain startup check has no timing of its own.
     let timed_startup = startup.as_ref().filter(|(_, form)| *form == Form::Json).map(|(probe, _)| probe);
     let start_budget = timed_startup.or(liveness.as_ref()).map(Probe::start_budget).unwrap_or_default();
-    let startup_check = startup.map(|(probe, form)| match form {
+    let with_timeout = |(probe, form)| match form {
         Form::Plain => Probe { timeout: ready.every, ..probe },
         Form::Json => probe,
-    });
+    };
     // A CMD that stops by itself closes its ports first, and a step-down would interrupt it while it saves its state.
     let time_to_exit = if has_command { stop_timeout } else { Duration::ZERO };
     WatchedApp {
         ports,
-        startup_check,
+        startup_check: startup.map(with_timeout),
+        readiness_check: readiness.map(with_timeout),
         liveness_check: liveness,
         has_command,
+        exits_on_failure: work.is_some_and(|work| work.on_exit == OnExit::HandOver),
         steps_down_if_dead: args.app.is_detect_default || ready.detect.is_some(),
         every: ready.every,
         dead_after: ready.every.saturating_mul(ready.failures).max(time_to_exit),

@@ -86,9 +86,9 @@ impl Config {
         let routing_delay = proxy::routing_delay(&args.proxy, &mut errors);
         let proxy = proxy::settings(&args.proxy, timing, routing_delay, &mut errors);
         let stop_timeout = timing.map(Timing::stop_timeout).unwrap_or_default();
-        let watched_app =
-            app_ready.as_ref().map(|ready| checks::watched_app(args, ready, proxy.as_ref(), stop_timeout, &mut errors));
         let work = Work::read(&args.work, &mut errors);
+        let watch = |ready| checks::watched_app(args, ready, proxy.as_ref(), work.as_ref(), stop_timeout, &mut errors);
+        let watched_app = app_ready.as_ref().map(watch);
         let log = log(&args.log, &mut errors);
         work::explain_misplaced_flags(&args.work, &mut errors);
         let build = || {

@@ -9,7 +9,7 @@ use crate::input::typed;
 use crate::program::cli::WorkArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::{ConfigErrorEntry, ConfigErrors};
-use crate::program::config::value::{choice, plain};
+use crate::program::config::value::{choice, plain, switch};
 use crate::program::supervisor::{OnExit, OnLost, Once, StopTarget, Work};
 
 /// The maximum TTL, since a hook must not outlast the lock.
@@ -44,7 +44,7 @@ impl Work {
         if hook_timeout.is_some_and(|timeout| timeout < Duration::from_millis(1)) {
             errors.add("--hook-timeout", ValueError::TooSmall("1ms"));
         }
-        let on_exit = errors.check("--on-exit", choice(&args.on_exit, &ON_EXIT));
+        let on_exit = on_exit(args, errors);
         let on_lost = errors.check("--on-lost", on_lost(&args.on_lost));
         let once = once(args, on_exit, errors);
         let stop_signal = errors.check("--stop-signal", signal(&args.stop_signal));
@@ -81,6 +81,23 @@ pub(super) fn explain_misplaced_flags(args: &WorkArgs, errors: &mut ConfigErrors
             *err = ValueError::GivenToCommand;
         }
     }
+}
+
+/// Returns the policy of `--on-exit`, unless `--exit-on-failure` overrides it.
+fn on_exit(args: &WorkArgs, errors: &mut ConfigErrors) -> Option<OnExit> {
+    const FLAG: &str = "--exit-on-failure";
+    let policy = errors.check("--on-exit", choice(&args.on_exit, &ON_EXIT));
+    if !errors.check(FLAG, switch(&args.exit_on_failure))? {
+        return policy;
+    }
+    if args.command.is_empty() {
+        errors.add(FLAG, ValueError::Needs("a program: add `-- CMD`"));
+    }
+    if args.keep_for.is_some() {
+        errors.add(FLAG, ValueError::Invalid("treats every exit of CMD as a failure: remove it or --keep-for"));
+        return None;
+    }
+    Some(OnExit::HandOver)
 }
 
 fn once(args: &WorkArgs, on_exit: Option<OnExit>, errors: &mut ConfigErrors) -> Option<Once> {

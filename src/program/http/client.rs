@@ -1,5 +1,7 @@
 //! A minimal HTTP client that sends one request. The caller opens the connection and applies the timeout.
 
+use std::time::Duration;
+
 use axum::body::Body;
 pub use axum::http::Method;
 use axum::http::header::{CONNECTION, HOST, USER_AGENT};
@@ -9,9 +11,27 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::timeout;
+use tracing::debug;
+
+use crate::clock;
 
 /// The maximum size of a response head.
 const MAX_HEAD_BYTES: usize = 256 * 1024;
+
+/// The handling of a response's body.
+#[derive(Clone, Copy, Debug)]
+pub enum ReadBody {
+    /// Return it, and fail if it has more than this many bytes.
+    AtMost(usize),
+    /// Read and drop its start, so that the server can finish a short one. It may be endless, slow or broken.
+    Discard {
+        /// The number of bytes after which the connection is closed.
+        bytes: usize,
+        /// The time after which the connection is closed, from the start of the request.
+        within: Duration,
+    },
+}
 
 /// An HTTP response.
 #[derive(Debug)]
@@ -20,7 +40,7 @@ pub struct Response {
     pub status: StatusCode,
     /// The headers.
     pub headers: HeaderMap,
-    /// The body, which is empty if only the head was read.
+    /// The body, which is empty if it was discarded.
     pub body: Vec<u8>,
 }
 
@@ -50,13 +70,13 @@ pub fn request(method: Method, host: &str, target: Uri) -> Request<Body> {
     request
 }
 
-/// Sends `request` and reads the response, with a body of at most `max_body` bytes. Without `max_body`, the connection
-/// is closed after the head, so the body may have any length.
+/// Sends `request` and reads the response.
 pub async fn send(
     connection: impl AsyncRead + AsyncWrite + Unpin,
     request: Request<Body>,
-    max_body: Option<usize>,
+    read: ReadBody,
 ) -> Result<Response, ClientError> {
+    let began = clock::now();
     let mut client = http1::Builder::new();
     // An app that the kubelet's client can check may be lax in its responses, and strict about the case of headers.
     client.title_case_headers(true).allow_obsolete_multiline_headers_in_responses(true);
@@ -64,9 +84,12 @@ pub async fn send(
     let (mut sender, connection) = client.handshake(TokioIo::new(connection)).await?;
     let exchange = async {
         let (head, body) = sender.send_request(request).await?.into_parts();
-        let body = match max_body {
-            Some(limit) => read_body(Body::new(body), limit).await?,
-            None => Vec::new(),
+        let body = match read {
+            ReadBody::AtMost(limit) => read_body(Body::new(body), limit).await?,
+            ReadBody::Discard { bytes, within } => {
+                discard_body(Body::new(body), bytes, (began + within).since(clock::now())).await;
+                Vec::new()
+            }
         };
         Ok(Response { status: head.status, headers: head.headers, body })
     };
@@ -75,6 +98,14 @@ pub async fn send(
         response = &mut exchange => response,
         // Data that arrived before the connection closed can still be read.
         _ended = connection => exchange.await,
+    }
+}
+
+async fn discard_body(body: Body, limit: usize, within: Duration) {
+    match timeout(within, read_body(body, limit)).await {
+        Ok(Ok(_)) => {}
+        Ok(Err(err)) => debug!(%err, "the rest of a response's body is not read"),
+        Err(elapsed) => debug!(%elapsed, "the rest of a response's body is not read"),
     }
 }
 
@@ -107,7 +138,8 @@ mod tests {
             String::from_utf8(request[..length].to_vec()).unwrap()
         };
         let request = request(Method::GET, "app:8080", "/ready?x=1".parse().unwrap());
-        tokio::join!(send(client, request, max_body), serve)
+        let read = max_body.map_or(ReadBody::Discard { bytes: 1, within: Duration::from_secs(20) }, ReadBody::AtMost);
+        tokio::join!(send(client, request, read), serve)
     }
 
     #[tokio::test]

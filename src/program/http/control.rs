@@ -106,6 +106,7 @@ pub fn control(endpoints: Endpoints) -> Router {
         .route("/look", action_route(|endpoints| send(endpoints, Request::Check, "checking the lock")))
         .route("/leader", read(leader))
         .route("/serving", get(serving))
+        .route("/fault", get(super::faults::own_fault))
         .route("/faults", get(super::faults::faults))
         .fallback(|| ready(line(StatusCode::NOT_FOUND, "no such path")))
         .layer(middleware::from_fn(reject_browsers))

@@ -1,4 +1,4 @@
-//! `/faults` on the control socket: the reasons why the apps of this lock's replicas do not serve.
+//! `/faults` and `/fault` on the control socket: the reasons why the apps of this lock's replicas do not serve.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use tracing::debug;
 
 use super::endpoints::Endpoints;
 use super::response::json;
+use crate::app_fault::AppFault;
 use crate::backend::redis::node::NodeSettings;
 use crate::backend::redis::node::subscription::listing;
 use crate::random;
@@ -33,11 +34,33 @@ pub struct Faults {
 
 /// The fault of one replica's app.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "ReplicaFaultJson", into = "ReplicaFaultJson")]
 pub struct ReplicaFault {
     /// The replica's identity.
     pub identity: String,
-    /// The line of an [`AppFault`](crate::driver::app_fault::AppFault).
-    pub fault: String,
+    /// The fault.
+    pub fault: AppFault,
+}
+
+/// The JSON of a [`ReplicaFault`], with the fields beside the text.
+#[derive(Serialize, Deserialize)]
+struct ReplicaFaultJson {
+    identity: String,
+    fault: String,
+    #[serde(flatten)]
+    fields: Option<AppFault>,
+}
+
+impl From<ReplicaFault> for ReplicaFaultJson {
+    fn from(ReplicaFault { identity, fault }: ReplicaFault) -> Self {
+        Self { identity, fault: fault.to_string(), fields: Some(fault) }
+    }
+}
+
+impl From<ReplicaFaultJson> for ReplicaFault {
+    fn from(ReplicaFaultJson { identity, fault, fields }: ReplicaFaultJson) -> Self {
+        Self { identity, fault: fields.unwrap_or_else(|| AppFault::from_released_text(&fault)) }
+    }
 }
 
 /// Asks all replicas through these Redis nodes. The result only explains a failure, so an error leaves it empty.
@@ -59,6 +82,11 @@ pub async fn faults_of_replicas(lock: &LockName, nodes: &[NodeSettings]) -> Vec<
     }
     faults.sort_by(|one, other| one.identity.cmp(&other.identity));
     faults
+}
+
+/// Serves `/fault`, which asks no other replica.
+pub(super) async fn own_fault(State(endpoints): State<Arc<Endpoints>>) -> Response {
+    json(&endpoints.watch.app_fault())
 }
 
 pub(super) async fn faults(

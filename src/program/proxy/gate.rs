@@ -3,6 +3,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::future::pending;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -15,17 +16,19 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{error, warn};
 
-use super::admission::{Admission, Route, upcoming};
+use super::admission::{Admission, Route, WORK_LIMIT, upcoming};
 use super::connect_limit::ConnectLimit;
 use super::failure::HoldReason;
 use super::greeting::BACKLOG_FULL;
 use super::group::{Group, Phase};
 use super::socket;
-use super::switch::{AppState, GateSwitch, Startup};
+use super::switch::{AppState, AppWork, Command, GateSwitch, Startup};
 use super::upstream::Upstream;
+use crate::backoff::sleep;
 use crate::clock::{self, BootTimer, Moment};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
+use redleader_core::event::StepDown;
 use redleader_core::leadership::Belief;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
@@ -44,6 +47,8 @@ pub(super) enum GateError {
     Starting(String),
     #[error("{0}")]
     Refusing(String),
+    #[error("{0}")]
+    Failing(String),
     #[error("the limit of outgoing connections is reached: raise --proxy-max-connections")]
     NoSlot,
     #[error("no local port is free, because too many connections to the app are in TIME_WAIT")]
@@ -62,9 +67,12 @@ impl GateError {
             Self::NotOpened | Self::Starting(_) => HoldReason::AppStarting,
             Self::TimedOut => HoldReason::BacklogFull,
             Self::PortNotOpened(_) => HoldReason::PortMissing,
-            Self::NotLeading | Self::Refusing(_) | Self::NoSlot | Self::NoPort(_) | Self::Connect(_) => {
-                HoldReason::Other
-            }
+            Self::NotLeading
+            | Self::Refusing(_)
+            | Self::Failing(_)
+            | Self::NoSlot
+            | Self::NoPort(_)
+            | Self::Connect(_) => HoldReason::Other,
         }
     }
 }
@@ -78,6 +86,7 @@ pub(super) fn check_opened(switch: &GateSwitch, token: Token) -> Result<(), Gate
 pub(super) fn check_app(switch: &GateSwitch) -> Result<(), GateError> {
     match switch.app_state() {
         AppState::Serving => Ok(()),
+        AppState::Failing(fault) => Err(GateError::Failing(fault)),
         AppState::Starting(fault) => Err(GateError::Starting(fault)),
         AppState::Refusing(fault) => Err(GateError::Refusing(fault)),
     }
@@ -116,7 +125,11 @@ impl Gate {
         check_opened(&self.switch, token)?;
         // Without a check, the connection to the app shows sooner than the monitor whether it has started.
         if self.switch.startup == Startup::Check {
-            check_app(&self.switch)?;
+            match check_app(&self.switch) {
+                // Under the kubelet too, an app gets requests until its liveness probe has reached its threshold.
+                Ok(()) | Err(GateError::Failing(_)) => {}
+                Err(err) => return Err(err),
+            }
         }
         Ok(token)
     }
@@ -146,7 +159,7 @@ impl Gate {
         let began = clock::now();
         let connected = tokio::select! {
             biased;
-            () = self.group.reached(Phase::Cut) => return Err(GateError::NotLeading),
+            () = self.group.reached(Phase::Overdue) => return Err(GateError::NotLeading),
             connected = timeout(self.connect_limit.at(began), socket.connect(app)) => connected,
         };
         match connected {
@@ -163,7 +176,7 @@ impl Gate {
                     && matches!(self.switch.app_state(), AppState::Starting(_))
                 {
                     return Err(GateError::Starting(format!(
-                        "the app is starting, and has not opened its port: {err}"
+                        "the app is starting, and has not opened its port (requests wait for --app-grace): {err}"
                     )));
                 }
                 // An app that closes a port may be about to exit, and its successor can serve the request.
@@ -189,7 +202,7 @@ impl Gate {
         while watch.changed().await {
             let Some(token) = watch.leadership().work.filter(|work| last != Some(*work)) else { continue };
             last = Some(token);
-            self.switch.open(token);
+            self.switch.open(token, AppWork::Elsewhere);
             self.switch.emptied().await;
             // After a failed extend, the app's other work keeps the whole grace, as it does without the proxy.
             let is_failing = |belief: Belief| belief.over(clock::now()).is_some_and(|reason| !reason.is_voluntary());
@@ -206,18 +219,35 @@ impl Gate {
             self.until(timer, token, |belief| belief.stepping_down.is_none().then_some(belief.work_until)).await;
             self.drain(timer, token, drain_timeout).await;
             self.group.enter(Phase::Open);
+            self.switch.is_drained.send_replace(true);
             self.switch.opened.send_replace(None);
         }
     }
 
-    /// Waits for the work of a leadership that is ending. Requests that outlast the drain timeout or the deadline are
-    /// cut.
+    /// Waits for the work of a leadership that is ending. At the drain timeout, CMD gets its stop signal and may finish
+    /// its requests, as under the kubelet. All others are cut then, and every request at the deadline.
     async fn drain(&self, timer: &BootTimer, token: Token, drain_timeout: Duration) {
+        let is_voluntary = |belief: Belief| belief.stepping_down.is_some_and(StepDown::is_voluntary);
+        let follows_command =
+            *self.switch.command.borrow() != Command::Absent && self.watch.belief_of(token).is_some_and(is_voluntary);
+        let command_gone = async || if follows_command { self.after_command().await } else { pending().await };
+
+        self.group.follows_command.set(follows_command);
         self.group.enter(Phase::Draining);
-        let cut_at = clock::now() + drain_timeout;
+        let overdue_at = clock::now() + drain_timeout;
         tokio::select! {
             () = self.group.emptied() => {}
-            () = self.until(timer, token, |belief| Some(belief.deadline.min(cut_at))) => {}
+            () = self.until(timer, token, |belief| Some(belief.deadline.min(overdue_at))) => {}
+            () = command_gone() => {}
+        }
+        if follows_command && self.group.members() > 0 {
+            self.group.enter(Phase::Overdue);
+            self.switch.is_drained.send_replace(true);
+            tokio::select! {
+                () = self.group.emptied() => {}
+                () = self.until(timer, token, |belief| Some(belief.deadline)) => {}
+                () = command_gone() => {}
+            }
         }
         self.group.enter(Phase::Cut);
         self.group.emptied().await;
@@ -230,7 +260,19 @@ impl Gate {
 
         // A closed connection does not show that the app has finished.
         let busy_until = self.group.busy_until.get();
-        self.until(timer, token, |belief| Some(belief.deadline.min(busy_until))).await;
+        tokio::select! {
+            () = self.until(timer, token, |belief| Some(belief.deadline.min(busy_until))) => {}
+            () = command_gone() => {}
+        }
+    }
+
+    /// Waits until CMD's last process has been gone for as long as its last output may take to be passed on.
+    async fn after_command(&self) {
+        let mut command = self.switch.command.subscribe();
+        let gone = command.wait_for(|command| matches!(command, Command::Gone(_))).await.map(|command| *command);
+        // The channel cannot close, because `self` has its sender.
+        let Ok(Command::Gone(at)) = gone else { return pending().await };
+        sleep((at + WORK_LIMIT).since(clock::now())).await;
     }
 
     /// Waits until the time that `end` takes from the leadership with this token, or until there is no such time.

@@ -13,6 +13,7 @@ use tracing::debug;
 
 use super::failure::HoldReason;
 use super::settings::{Port, Protocol};
+use crate::app_fault::{AppFault, as_field};
 use redleader_core::labels;
 use redleader_core::name::{Owner, Replica};
 use redleader_core::reply::Token;
@@ -26,6 +27,10 @@ const NOT_LEADING: &str = "this replica does not lead";
 /// The text that marks an `app-unavailable` as a full listen backlog, and is therefore part of the protocol. 0.6.0
 /// sends it too, and would blame the leader instead of the app for a reason that it does not know.
 pub(super) const BACKLOG_FULL: &str = "the app accepted no connection in time: its listen backlog may be full";
+/// The limit of an answer with the fields of a fault, which repeat its text.
+const MAX_BYTES_WITH_FIELDS: usize = 3 * MAX_BYTES;
+/// The port in an inquiry whose caller reads the fields of a fault. Releases up to 0.6.0 send 0, and ignore it.
+const WITH_FIELDS: u16 = 1;
 /// The length of a `yes`. It is fixed, because bytes from the app may follow at once.
 const YES_BYTES: u64 = 25;
 
@@ -54,6 +59,11 @@ impl Greeting {
             app_port: app_port.parse().ok()?,
             ports: ports.parse().ok()?,
         })
+    }
+
+    /// Returns true for an inquiry whose answer may have the fields of a fault.
+    pub(super) const fn reads_fields(&self) -> bool {
+        self.ports == 0 && self.app_port == WITH_FIELDS
     }
 
     /// Returns the declared port that the caller asks for, or `None` for an inquiry. If both sides have only one, its
@@ -112,25 +122,44 @@ pub struct Rejection {
     /// The reason, or `None` if the peer's version gives none or one that this version does not know.
     pub(super) reason: Option<Reason>,
     detail: String,
+    /// The fault of the app, in the answer to an inquiry.
+    fault: Option<Box<AppFault>>,
 }
 
 impl Rejection {
     pub(super) fn new(reason: Reason, detail: impl Into<String>) -> Self {
-        let mut detail: String = detail.into();
+        let mut detail = as_field(&detail.into());
         // A caller reads no more than `MAX_BYTES`, and needs the end of the line.
         detail.truncate(detail.floor_char_boundary(MAX_BYTES));
-        Self { reason: Some(reason), detail }
+        Self { reason: Some(reason), detail, fault: None }
     }
 
     /// Creates the answer of a replica that does not lead, with the fault of its app if it has one.
-    pub(super) fn not_leading(app_fault: Option<String>) -> Self {
+    pub(super) fn not_leading(app_fault: Option<AppFault>) -> Self {
         Self::new(Reason::NotLeading, app_fault.map_or(NOT_LEADING.to_owned(), |it| format!("{NOT_LEADING}; {it}")))
     }
 
+    /// Adds the fields of the app's fault. If the gate is closed although the app has none, the text is the cause.
+    pub(super) fn with_fields(self, known: Option<AppFault>) -> Self {
+        let of_gate = || AppFault { is_starting: self.is_starting(), ..AppFault::new(&self.detail) };
+        let mut fault = known.or_else(|| self.is_about_app().then(of_gate));
+        if let Some(AppFault { cause, .. }) = &mut fault {
+            cause.truncate(cause.floor_char_boundary(MAX_BYTES));
+        }
+        Self { fault: fault.map(Box::new), ..self }
+    }
+
     /// Returns the fault of the peer's app, whether the peer leads or not.
-    #[must_use]
-    pub fn app_fault(&self) -> Option<&str> {
-        if self.is_about_app() { Some(&self.detail) } else { self.detail.strip_prefix(NOT_LEADING)?.strip_prefix("; ") }
+    fn app_fault(&self) -> Option<AppFault> {
+        if let Some(fault) = &self.fault {
+            return Some(AppFault::clone(fault));
+        }
+        let text = if self.is_about_app() {
+            &self.detail
+        } else {
+            self.detail.strip_prefix(NOT_LEADING)?.strip_prefix("; ")?
+        };
+        Some(AppFault { is_starting: self.is_starting(), ..AppFault::from_released_text(text) })
     }
 
     /// Returns true if the peer leads, but its app does not serve.
@@ -151,8 +180,7 @@ impl Rejection {
     }
 
     /// Returns true if the peer leads, and its app is starting.
-    #[must_use]
-    pub const fn is_starting(&self) -> bool {
+    const fn is_starting(&self) -> bool {
         matches!(self.reason, Some(Reason::AppStarting))
     }
 }
@@ -175,9 +203,12 @@ impl Answer {
         match verdict {
             "yes" => Some(Self::Yes(rest.parse().ok()?)).filter(|yes| yes.to_string().as_bytes() == line),
             "no" => {
+                let mut lines = rest.split('\n');
+                let rest = lines.next().unwrap_or_default();
+                let fault = lines.next().and_then(|fields| AppFault::from_fields(fields.split('\t'))).map(Box::new);
                 let (word, detail) = rest.split_once(' ').unwrap_or((rest, "it gives no reason"));
                 let reason = Reason::ALL.into_iter().find(|known| known.as_str() == word);
-                Some(Self::No(Rejection { reason, detail: detail.to_owned() }))
+                Some(Self::No(Rejection { reason, detail: detail.to_owned(), fault }))
             }
             _ => None,
         }
@@ -189,7 +220,7 @@ impl Answer {
         (&mut from).take(YES_BYTES).read_to_end(&mut line).await?;
         if line.starts_with(b"no ") {
             // The peer closes the connection after a rejection.
-            from.take(MAX_BYTES as u64).read_to_end(&mut line).await?;
+            from.take(MAX_BYTES_WITH_FIELDS as u64).read_to_end(&mut line).await?;
         }
         Self::parse(&line).ok_or(PeerError::NoAnswer)
     }
@@ -199,7 +230,10 @@ impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Yes(token) => writeln!(f, "yes {token:020}"),
-            Self::No(Rejection { reason, detail }) => writeln!(f, "no {} {detail}", reason.map_or("-", Reason::as_str)),
+            Self::No(Rejection { reason, detail, fault }) => {
+                writeln!(f, "no {} {detail}", reason.map_or("-", Reason::as_str))?;
+                fault.as_ref().map_or(Ok(()), |fault| writeln!(f, "{}", fault.to_fields()))
+            }
         }
     }
 }
@@ -271,17 +305,19 @@ pub async fn connect(lock: &str, peer: &Peer, port: Port, ports: usize) -> Resul
 /// # Errors
 /// Fails if it does not serve or cannot be asked. A holder without the proxy and version 0.4.0 cannot say, and pass.
 pub async fn check_serving(lock: &str, peer: &Peer) -> Result<(), PeerError> {
-    match greet(lock, peer, |leader| Greeting { leader, protocol: Protocol::Tcp, app_port: 0, ports: 0 }).await {
+    match greet(lock, peer, |leader| Greeting { leader, protocol: Protocol::Tcp, app_port: WITH_FIELDS, ports: 0 })
+        .await
+    {
         Ok(_) | Err(PeerError::NoProxy | PeerError::Rejected(Rejection { reason: None, .. })) => Ok(()),
         Err(err) => Err(err),
     }
 }
 
-/// Returns the holder's own reason why it does not serve, if it gives one.
-pub async fn inquire(lock: &str, peer: &Peer) -> Option<Rejection> {
+/// Returns the holder's own report of a fault of its app, if it gives one.
+pub async fn inquire(lock: &str, peer: &Peer) -> Option<AppFault> {
     let err = check_serving(lock, peer).await.err()?;
     if let PeerError::Rejected(rejection) = err {
-        return Some(rejection);
+        return rejection.app_fault();
     }
     debug!(%err, "cannot ask the leader about its app");
     None
@@ -356,6 +392,24 @@ mod tests {
     }
 
     #[test]
+    fn the_fault_of_an_app_comes_from_its_fields_or_else_from_the_text_of_0_6_0() {
+        let read = |answer: &str| match Answer::read(answer.as_bytes()).now_or_never().unwrap().unwrap() {
+            Answer::No(rejection) => rejection.app_fault(),
+            Answer::Yes(_) => None,
+        };
+        let misleading = AppFault { is_starting: true, ..AppFault::new("cannot read /a; failures in a row: 7") };
+        let rejection = Rejection::new(Reason::AppStarting, misleading.to_string());
+        assert_eq!(read(&Answer::No(rejection.with_fields(Some(misleading.clone()))).to_string()), Some(misleading));
+
+        let released = read("no not-leading this replica does not lead; it hangs; failures in a row: 2; fix: wait\n");
+        assert_eq!(
+            released,
+            Some(AppFault { failures: 2, advice: Some("wait".to_owned()), ..AppFault::new("it hangs") })
+        );
+        assert_eq!(read("no not-leading this replica does not lead\n"), None);
+    }
+
+    #[test]
     fn reading_a_yes_leaves_the_apps_first_bytes_unread() {
         let sent = format!("{}220 hello\r\n", Answer::Yes(Token::MAX));
         let mut input = sent.as_bytes();
@@ -371,7 +425,7 @@ mod tests {
         for line in ["no\n", "no a-later-reason with a detail\n"] {
             assert!(matches!(read(line), Ok(Answer::No(Rejection { reason: None, .. }))), "{line:?}");
         }
-        let endless = format!("no {}\n", "x".repeat(2 * MAX_BYTES));
+        let endless = format!("no {}\n", "x".repeat(2 * MAX_BYTES_WITH_FIELDS));
         for line in ["", "yes 7\n", "yes +0000000000000000007\n", "HTTP/1.1 400 Bad Request\r\n\r\n", &endless] {
             assert!(matches!(read(line), Err(PeerError::NoAnswer)), "{line:?}");
         }

@@ -15,6 +15,8 @@ pub(super) enum Phase {
     Open,
     /// Requests finish, streams are closed, and no connection is reused.
     Draining,
+    /// The drain timeout is over. Only requests that have been sent to a CMD continue, until that ends them.
+    Overdue,
     /// All connections are reset.
     Cut,
 }
@@ -26,6 +28,8 @@ pub(super) struct Group {
     members: Cell<usize>,
     phase_changed: Notify,
     last_member_left: Notify,
+    /// True in a step-down that leaves it to CMD to end its requests.
+    pub(super) follows_command: Cell<bool>,
     /// The time until which the app may be working for connections that have already ended.
     pub(super) busy_until: Cell<Moment>,
     /// The number of requests that were cut since the group last reported them.

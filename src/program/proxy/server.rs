@@ -171,10 +171,7 @@ async fn serve_peer(router: &Router, caller: Rc<Socket>) {
     };
     let (port, protocol) = match port_of(router, &line) {
         Ok(Some(found)) => found,
-        Ok(None) => {
-            let serving = router.gate.serving().map_err(|err| rejection(router, &err, None));
-            return answer_and_close(&caller, serving.map_or_else(Answer::No, Answer::Yes)).await;
-        }
+        Ok(None) => return answer_and_close(&caller, answer_to_inquiry(router, &line)).await,
         // The successor may have that port, so the caller should hold its request.
         Err(unknown)
             if unknown.reason == Some(Reason::UnknownPort)
@@ -223,6 +220,16 @@ fn port_of(router: &Router, line: &[u8]) -> Result<Option<(Port, Protocol)>, Rej
     })?;
     let port = greeting.port(&router.context.replica, &router.context.settings.ports)?;
     Ok(port.map(|port| (port, greeting.protocol)))
+}
+
+/// Answers a greeting that only asks whether the app serves.
+fn answer_to_inquiry(router: &Router, line: &[u8]) -> Answer {
+    let rejection = match router.gate.serving() {
+        Ok(token) => return Answer::Yes(token),
+        Err(err) => rejection(router, &err, None),
+    };
+    let reads_fields = Greeting::parse(line).is_some_and(|greeting| greeting.reads_fields());
+    Answer::No(if reads_fields { rejection.with_fields(router.context.watch.app_fault()) } else { rejection })
 }
 
 /// Explains why the gate has provided no connection to `app`.

@@ -4,8 +4,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::gate::{check_app, check_opened};
-use super::greeting::{self, Peer, PeerError, Rejection};
+use super::greeting::{self, Peer, PeerError};
 use super::switch::{GateSwitch, Startup};
+use crate::app_fault::AppFault;
 use crate::clock::{self, Moment};
 use crate::driver::watch::Watch;
 use crate::metrics::proxy::ProxyMetrics;
@@ -40,11 +41,10 @@ impl Status {
     }
 
     /// Returns the identity of the last other holder and the fault of its app, if it reports one.
-    pub async fn fault_of_last_holder(&self, lock: &LockName) -> Option<(String, String)> {
+    pub async fn fault_of_last_holder(&self, lock: &LockName) -> Option<(String, AppFault)> {
         let holder = self.last_holder.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
-        let rejection = greeting::inquire(lock.as_str(), &holder).await;
-        let fault = rejection.as_ref().and_then(Rejection::app_fault)?;
-        Some((holder.owner.identity()?.to_owned(), fault.to_owned()))
+        let fault = greeting::inquire(lock.as_str(), &holder).await?;
+        Some((holder.owner.identity()?.to_owned(), fault))
     }
 
     /// Returns the time at which another replica last admitted a request from this one.

@@ -12,6 +12,7 @@ use hyper::body::Bytes;
 
 use super::admission::WORK_LIMIT;
 use super::delivery::{self, Output};
+use super::group::Phase;
 use super::http2::{Recognition, Side, Tracker};
 use super::log::Event;
 use super::router::Router;
@@ -104,7 +105,7 @@ impl<'a> Stream<'a> {
             biased;
             () = self.copy(read_ahead) => Ending::ByItself,
             cut = self.drained() => Ending::Cut(cut),
-            cut = self.upstream.cut_for(self.up.from) => Ending::Cut(cut),
+            cut = self.cut() => Ending::Cut(cut),
             () = self.evicted(&self.router.slots) => Ending::Evicted,
         }
     }
@@ -261,6 +262,7 @@ impl<'a> Stream<'a> {
             self.first_bytes().await;
             self.monitor.drain(began, self.router.context.settings.drain_timeout).await;
             if self.monitor.recognition() == Recognition::Http2 {
+                self.unanswered_calls().await;
                 return Cut::Call;
             }
             let is_silent = self.monitor.recognition() == Recognition::Likely
@@ -269,6 +271,25 @@ impl<'a> Stream<'a> {
             if is_silent { Cut::Silent } else { Cut::Stream }
         })
         .await
+    }
+
+    /// Waits until the leadership allows no more time.
+    async fn cut(&self) -> Cut {
+        let cut = self.upstream.cut_for(self.up.from).await;
+        Box::pin(self.unanswered_calls()).await;
+        cut
+    }
+
+    /// Waits for the HTTP/2 calls that CMD may finish while it stops, like any other request.
+    async fn unanswered_calls(&self) {
+        let group = self.upstream.admission.group();
+        if group.follows_command.get() && self.monitor.recognition() == Recognition::Http2 {
+            tokio::select! {
+                biased;
+                () = group.reached(Phase::Cut) => {}
+                () = self.monitor.requests_answered() => {}
+            }
+        }
     }
 
     /// Waits until a new connection has had the time to show its protocol.

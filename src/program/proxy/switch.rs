@@ -20,15 +20,26 @@ pub enum Startup {
     Unobserved,
     /// CMD opens a port.
     OpenPort,
-    /// The startup check passes. The gate admits nothing before that.
+    /// The startup check and the readiness check pass. The gate admits nothing before that.
     Check,
+}
+
+/// The process that works on the gate's requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AppWork {
+    /// The app runs independently of the leadership, so nothing but the gate ends its requests.
+    Elsewhere,
+    /// The app is CMD, which is stopped at a step-down.
+    Command,
 }
 
 /// The state of the leader's app. The texts give the reason why it does not serve.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AppState {
-    /// It accepts connections, and has passed its startup check.
+    /// It accepts connections, and has passed its startup check and its readiness check.
     Serving,
+    /// It gets requests, but has failed its last liveness check.
+    Failing(String),
     /// It may still become ready, so requests wait longer.
     Starting(String),
     /// It refuses connections, although it has had the time to start.
@@ -43,12 +54,25 @@ impl AppState {
     }
 }
 
+/// The state of CMD in the leadership that the gate was last opened for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Command {
+    Absent,
+    /// It runs, or may be started again.
+    Present,
+    /// Its last process had exited at this time.
+    Gone(Moment),
+}
+
 /// The switch that opens the gate.
 #[derive(Debug)]
 pub struct GateSwitch {
     pub(super) startup: Startup,
     /// The leadership that the gate was opened for, until its last work has ended.
     pub(super) opened: watch::Sender<Option<Token>>,
+    /// False from the opening until the gate is empty, or the drain timeout of its step-down is over.
+    pub(super) is_drained: watch::Sender<bool>,
+    pub(super) command: watch::Sender<Command>,
     /// The last leadership that the gate was opened for, and the state of the app in it.
     app: watch::Sender<(Option<Token>, AppState)>,
     /// The time at which the app has been serving for its start budget, while it serves.
@@ -63,6 +87,8 @@ impl GateSwitch {
         Self {
             startup,
             opened: watch::Sender::default(),
+            is_drained: watch::Sender::new(true),
+            command: watch::Sender::new(Command::Absent),
             app: watch::Sender::new((None, AppState::Serving)),
             started_up_at: Mutex::default(),
             refusals: Mutex::default(),
@@ -71,19 +97,36 @@ impl GateSwitch {
     }
 
     /// Opens the gate until the leadership with this token ends.
-    pub fn open(&self, token: Token) {
+    pub fn open(&self, token: Token, work: AppWork) {
         let state = if self.startup == Startup::Unobserved { AppState::Serving } else { AppState::starting() };
         self.app.send_replace((Some(token), state));
+        self.command.send_replace(if work == AppWork::Command { Command::Present } else { Command::Absent });
+        self.is_drained.send_replace(false);
         self.opened.send_replace(Some(token));
     }
 
-    /// Returns true if the gate is closed and the app has no work left from it.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.opened.borrow().is_none()
+    /// Notes that CMD's last process has exited, and that this leadership starts no other.
+    pub fn note_command_gone(&self) {
+        self.command.send_modify(|command| {
+            if *command == Command::Present {
+                *command = Command::Gone(clock::now());
+            }
+        });
     }
 
-    /// Waits until [`GateSwitch::is_empty`] is true.
+    /// Returns true if a step-down no longer delays CMD's stop signal for requests in flight.
+    #[must_use]
+    pub fn is_drained(&self) -> bool {
+        *self.is_drained.borrow()
+    }
+
+    /// Waits until [`GateSwitch::is_drained`] is true.
+    pub async fn drained(&self) {
+        // The channel cannot close, because `self` is its sender.
+        let _ = self.is_drained.subscribe().wait_for(|is_drained| *is_drained).await;
+    }
+
+    /// Waits until the gate is closed and the app has no work left from it.
     pub async fn emptied(&self) {
         // The channel cannot close, because `self` is its sender.
         let _ = self.opened.subscribe().wait_for(Option::is_none).await;

@@ -71,19 +71,28 @@ impl Upstream {
 
     /// Waits until the leadership that admitted the connection allows no more time.
     pub(super) async fn cut(&self) -> Cut {
-        self.cut_unless(|| false).await
+        self.cut_unless(Phase::Overdue, || false).await
     }
 
     /// Like [`Upstream::cut`], while this connection's input goes to `client`. A former leader is not silent if the
     /// proxy is waiting for that client instead.
     pub(super) async fn cut_for(&self, client: &Socket) -> Cut {
-        let has_just_read = || client.last_sent().is_some_and(|sent| clock::now().since(sent) < WORK_LIMIT);
-        self.cut_unless(|| client.is_blocked() || has_just_read()).await
+        self.cut_in(Phase::Overdue, client).await
     }
 
-    async fn cut_unless(&self, is_client_busy: impl Fn() -> bool) -> Cut {
+    /// Like [`Upstream::cut_for`], for a request that has been sent. It may continue while CMD stops.
+    pub(super) async fn request_cut_for(&self, client: &Socket) -> Cut {
+        self.cut_in(Phase::Cut, client).await
+    }
+
+    async fn cut_in(&self, phase: Phase, client: &Socket) -> Cut {
+        let has_just_read = || client.last_sent().is_some_and(|sent| clock::now().since(sent) < WORK_LIMIT);
+        self.cut_unless(phase, || client.is_blocked() || has_just_read()).await
+    }
+
+    async fn cut_unless(&self, phase: Phase, is_client_busy: impl Fn() -> bool) -> Cut {
         if let Route::App(_) = self.admission.route {
-            self.admission.group().reached(Phase::Cut).await;
+            self.admission.group().reached(phase).await;
             return Cut::StepDown;
         }
         self.superseded().await;

@@ -28,7 +28,7 @@ pub(super) struct Setup {
     pub(super) times: Times,
     /// The signal for processes that the child leaves behind when it exits, and the time until SIGKILL in microseconds.
     pub(super) stop_signal: i32,
-    pub(super) stop_timeout_us: u64,
+    pub(super) leftover_timeout_us: u64,
     /// The signal for the child if no new deadline arrives in time.
     pub(super) lost_signal: i32,
     pub(super) stop_target: StopTarget,

@@ -52,6 +52,9 @@ pub enum OnExit {
     Restart,
     /// Release the lock, and campaign again after a backoff.
     Release,
+    /// Drain, hand over, and exit with a failure code. With this policy, `--exit-on-failure`, a failed check does the
+    /// same.
+    HandOver,
 }
 
 /// The settings for a run-once job, which is started on many hosts and must run on only one.

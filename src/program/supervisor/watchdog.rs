@@ -175,7 +175,7 @@ impl Watchdog {
     fn stop_leftovers(&mut self) {
         if self.phase == Phase::Running {
             let pids = descendants::ids();
-            let kill_at = clock::now() + Duration::from_micros(self.setup.stop_timeout_us);
+            let kill_at = clock::now() + Duration::from_micros(self.setup.leftover_timeout_us);
             self.stop(self.setup.stop_signal, kill_at, Urgency::Planned);
             let reason = "CMD or a hook ended before them: run lasting work as CMD, in the foreground";
             warn!(pids, reason, "stopping background processes");

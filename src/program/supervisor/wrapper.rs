@@ -1,6 +1,7 @@
 //! The wrapper's main loop. It runs the hooks and CMD when this replica is elected, and stops them when the leadership
 //! ends. The election waits for its report that the work has stopped.
 
+mod failure;
 mod once;
 mod running;
 
@@ -14,6 +15,7 @@ use rustix::process::{Signal, getpid, set_child_subreaper};
 use tokio::sync::mpsc;
 use tracing::{debug, error, info, warn};
 
+use self::failure::Handover;
 use super::containment::Containment;
 use super::executable::Programs;
 use super::forward::{self, FORWARDED};
@@ -28,11 +30,11 @@ use crate::backoff::Backoff;
 use crate::clock::{self, BootTimer, Moment, millis};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
-use crate::program::app_health::{AFTER_EXIT, AppMonitor};
+use crate::program::app_health::{AFTER_EXIT, AFTER_RESTART, AppMonitor};
 use crate::program::cli::Environment;
 use crate::program::output::exit::ExitCode;
 use crate::program::output::log::LogSettings;
-use crate::program::proxy::GateSwitch;
+use crate::program::proxy::{AppWork, GateSwitch};
 use redleader_core::event::StepDown;
 use redleader_core::name::Identity;
 use redleader_core::reply::Token;
@@ -66,6 +68,10 @@ pub struct Plan {
     pub environment: Environment,
     /// The environment for `release-lock`. If `None`, a dead wrapper's lock is left to expire.
     pub release_settings: Option<Environment>,
+    /// The lock's TTL, within which any standby takes a free lock.
+    pub ttl: Duration,
+    /// The time that Services need to stop sending connections to this replica.
+    pub routing_delay: Duration,
     /// The log settings, which the watchdog also uses.
     pub log: LogSettings,
     /// The process state that the wrapper inherited, to be restored for each child.
@@ -85,7 +91,7 @@ pub struct Wrapper {
     restarts: Backoff,
     hooks: Backoff,
     state: Rc<WorkState>,
-    /// The proxy's gate, which opens after `--on-elected` and empties before CMD is stopped.
+    /// The proxy's gate, which opens after `--on-elected` and drains before CMD is stopped.
     gate: Option<Arc<GateSwitch>>,
     /// The monitor that checks CMD, and reports its failures.
     health: Arc<AppMonitor>,
@@ -129,6 +135,15 @@ impl Role {
             Self::OnSteppedDown => "--on-stepped-down",
         }
     }
+}
+
+/// The end of the process, after the work of a leadership has stopped.
+#[derive(Clone, Copy, Debug)]
+enum Exit {
+    /// With this code.
+    Now(u8),
+    /// After a failure with `--exit-on-failure`.
+    AfterHandover(Handover),
 }
 
 /// The outcome of running a child.
@@ -217,11 +232,13 @@ impl Wrapper {
     /// Runs the hooks and CMD for one leadership, then reports to the election that the work has stopped. Returns the
     /// exit code if the process must exit.
     async fn lead(&mut self, token: Token) -> io::Result<Option<u8>> {
-        let mut code = None;
+        let mut exit = None;
         let may_start = self.run_on_elected(token).await?;
         if may_start == Some(true) {
-            self.gate.iter().for_each(|gate| gate.open(token));
-            code = self.run_main(token).await?;
+            let work = if self.plan.programs.main.is_some() { AppWork::Command } else { AppWork::Elsewhere };
+            self.gate.iter().for_each(|gate| gate.open(token, work));
+            exit = self.run_main(token).await?;
+            self.gate.iter().for_each(|gate| gate.note_command_gone());
         }
         self.pause(token, Duration::MAX).await?;
         if let Some(gate) = &self.gate {
@@ -246,10 +263,11 @@ impl Wrapper {
         // A run-once job (`--keep-for`) must not start again after leadership was lost.
         let is_last =
             self.plan.work.on_lost == OnLost::Exit || self.has_started && self.plan.work.once.keep_for.is_some();
-        if code.is_none() && !reason.is_voluntary() && is_last {
-            code = Some(ExitCode::LeadershipLost.code());
+        match exit {
+            Some(Exit::Now(code)) => Ok(Some(code)),
+            Some(Exit::AfterHandover(handover)) => self.finish_handover(handover).await.map(Some),
+            None => Ok((!reason.is_voluntary() && is_last).then(|| ExitCode::LeadershipLost.code())),
         }
-        Ok(code)
     }
 
     /// Runs the `--on-elected` hook, if any, and returns true if CMD may start. Returns `None` if the leadership ended
@@ -288,8 +306,8 @@ impl Wrapper {
         Ok(())
     }
 
-    /// Runs CMD until the leadership ends. Returns the exit code if the process must exit.
-    async fn run_main(&mut self, token: Token) -> io::Result<Option<u8>> {
+    /// Runs CMD until the leadership ends. Returns the way to exit if the process must.
+    async fn run_main(&mut self, token: Token) -> io::Result<Option<Exit>> {
         let Some(main) = self.plan.programs.main.clone() else { return Ok(None) };
         loop {
             if !self.is_leading(token) {
@@ -298,6 +316,9 @@ impl Wrapper {
             self.has_started = true;
             let began = clock::now();
             let end = self.run_program(token, Role::Main, &main).await?;
+            if self.plan.work.on_exit == OnExit::HandOver && self.health.failure_in(token).is_some() {
+                return Ok(Some(Exit::AfterHandover(self.begin_handover(token, None).await)));
+            }
             if end.was_stopped {
                 return Ok(None);
             }
@@ -306,8 +327,9 @@ impl Wrapper {
                 OnExit::Exit => {
                     self.keep_lock(token, began, code).await?;
                     self.request(Request::Resign { reason: StepDown::ChildExited, cooldown: FOREVER }).await;
-                    return Ok(Some(code));
+                    return Ok(Some(Exit::Now(code)));
                 }
+                OnExit::HandOver => return Ok(Some(Exit::AfterHandover(self.begin_handover(token, Some(code)).await))),
                 OnExit::Release => {
                     let cooldown = self.restarts.pause_after(end.ran, MAX_PAUSE);
                     info!(token, stand_back_ms = millis(cooldown), "the child ended: releasing the lock");
@@ -330,17 +352,19 @@ impl Wrapper {
             // CMD treated a forwarded signal as a stop request, so the wrapper exits too.
             return OnExit::Exit;
         }
+        let policy = self.plan.work.on_exit;
         // A server that exits no longer serves, whatever its exit code. Without the proxy, CMD may be a periodic job.
-        let has_failed = code != ExitCode::Success.code() || self.gate.is_some();
+        let has_failed = code != ExitCode::Success.code() || self.gate.is_some() || policy == OnExit::HandOver;
         let failures = self.health.record_outcome(if has_failed { Err(code) } else { Ok(()) }).await;
         // With `exit`, the exit code reports the failure, and cron would mail a warning.
-        if has_failed && self.plan.work.on_exit != OnExit::Exit {
-            warn!(token, code, failures, hint = AFTER_EXIT, "program failed");
+        if has_failed && policy != OnExit::Exit {
+            let hint = if policy == OnExit::HandOver { AFTER_RESTART } else { AFTER_EXIT };
+            warn!(token, code, failures, hint, "program failed");
         }
         self.failures = if has_failed && ran < MAX_PAUSE { self.failures.saturating_add(1) } else { 0 };
         let cannot_start = [ExitCode::NotExecutable, ExitCode::NotFound].iter().any(|exit| exit.code() == code);
         let is_broken = cannot_start || self.failures > MAX_RESTARTS || has_failed && self.health.is_overdue();
-        if is_broken && self.plan.work.on_exit == OnExit::Restart { OnExit::Release } else { self.plan.work.on_exit }
+        if is_broken && policy == OnExit::Restart { OnExit::Release } else { policy }
     }
 
     fn stop_times(&self, role: Role, deadline: Moment, began: Moment) -> StopTimes {

@@ -442,7 +442,6 @@ fn random_faults_of_an_app_keep_their_parts() {
     check_random("faults of an app", 2_000, &fields, |(cause, failures, edit)| {
         let line = format!("a\tstandby\tlow\t\t9.0.0\t1\t\t{cause}; failures in a row: {failures}; fix: wait");
         let fault = entries::replica_info(&line).unwrap().app_fault.unwrap();
-        let fault = redleader::driver::app_fault::AppFault::parse(&fault);
         assert_eq!((fault.cause, fault.failures, fault.advice.as_deref()), (cause, failures, Some("wait")));
         entries::replica_info(&String::from_utf8_lossy(&edited(&line, edit)));
     });

@@ -6,10 +6,13 @@
 //
 // Three environment variables, each in milliseconds, make it behave like an app with data on disk. It opens its port
 // after OPEN_MS, answers 503 for another LOAD_MS, and on SIGTERM exits with 0 after SAVE_MS.
+// With GRACEFUL=1, it closes its port on SIGTERM, and exits when its requests have ended.
 package main
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -50,6 +53,18 @@ func saveOnSigterm() {
 	}()
 }
 
+func shutDownOnSigterm(server *http.Server) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM)
+	go func() {
+		<-signals
+		if err := server.Shutdown(context.Background()); err != nil {
+			log.Fatal(err)
+		}
+		os.Exit(0)
+	}()
+}
+
 func main() {
 	address := ":" + cmp.Or(os.Getenv("PORT"), "8080")
 	if len(os.Args) > 1 {
@@ -58,13 +73,21 @@ func main() {
 	if duration("SAVE_MS") > 0 {
 		saveOnSigterm()
 	}
+	server := &http.Server{Addr: address}
+	if os.Getenv("GRACEFUL") == "1" {
+		shutDownOnSigterm(server)
+	}
 	time.Sleep(duration("OPEN_MS"))
 	loaded := time.Now().Add(duration("LOAD_MS"))
-	log.Fatal(http.ListenAndServe(address, http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+	server.Handler = http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
 		if time.Now().Before(loaded) {
 			http.Error(response, "loading", http.StatusServiceUnavailable)
 			return
 		}
 		handle(response, request)
-	})))
+	})
+	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+		log.Fatal(err)
+	}
+	select {}
 }

@@ -76,6 +76,8 @@ const ROWS: &[(&str, &str, Test)] = &[
     ("The child ignores its stop signal.", "Stop timeout + acquisition", WRAPPER),
     ("The wrapper is killed, alone or with the watchdog.", "Acquisition", WRAPPER),
     ("The wrapper is stopped or hangs.", "TTL + acquisition", WRAPPER),
+    ("Only the wrapper's main thread is blocked.", "2 × TTL + acquisition",
+        Processes("it/wrapper/stalls.rs", "a_standby_leads_within_two_ttls_even_during_a_step_down_with_strace_as_root")),
     ("The watchdog is killed or stopped.", "Acquisition", WRAPPER),
     ("A process survives SIGKILL.", "Until the process has exited, + acquisition", World(worlds::surviving_process)),
     ("`--on-elected` fails or times out.", "Acquisition", WRAPPER),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::program::app_health::cause::Cause;
+use crate::program::app_health::cause::{Cause, CheckFault};
 use redleader_core::request::Request;
 
 /// An effect of an observation.
@@ -10,16 +10,20 @@ use redleader_core::request::Request;
 pub(crate) enum Action {
     Request(Request),
     Log(Event),
+    /// Stop CMD without waiting for its requests, and within this time if that is less than the stop timeout.
+    StopCommand {
+        termination_grace: Option<Duration>,
+    },
 }
 
 /// An event for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
     Healthy,
-    NotHealthy { failure: String, failures: u32, is_first_result: bool },
+    NotHealthy { failure: CheckFault, failures: u32, is_first_result: bool },
     Starting(Cause),
     NotServing(Cause),
     Serving { after: Duration },
-    LivenessFailed { failure: String, failures: u32, threshold: u32 },
+    LivenessFailed { failure: CheckFault, failures: u32, threshold: u32 },
     SteppingDown { cause: Cause, failures: u32 },
 }

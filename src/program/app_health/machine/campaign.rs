@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::action::{Action, Event};
 use super::observation::Situation;
 use crate::clock::Moment;
-use crate::program::app_health::cause::Cause;
+use crate::program::app_health::cause::{Cause, CheckFault};
 use crate::program::app_health::presence::Presence;
 use crate::program::app_health::settings::AppReady;
 use redleader_core::request::{Readiness, Request};
@@ -51,7 +51,7 @@ impl Campaign {
     }
 
     /// Applies a health check. One success makes the app healthy, and `threshold` failures make it unhealthy.
-    pub(super) fn handle_health(&mut self, result: Result<(), String>) -> Vec<Action> {
+    pub(super) fn handle_health(&mut self, result: Result<(), CheckFault>) -> Vec<Action> {
         let event = match result {
             Ok(()) => {
                 self.failures = 0;

@@ -2,7 +2,7 @@
 
 use super::action::Event;
 use crate::clock::Moment;
-use crate::program::app_health::cause::Cause;
+use crate::program::app_health::cause::{Cause, CheckFault};
 use crate::program::app_health::settings::WatchedApp;
 
 /// The progress of the check.
@@ -10,20 +10,18 @@ use crate::program::app_health::settings::WatchedApp;
 enum Stage {
     /// CMD is starting, so failures count only from the end of its start budget.
     Starting { until: Moment },
-    /// CMD has passed this check or its startup check.
+    /// CMD has passed this check or another one.
     Started,
 }
 
 #[derive(Debug)]
 pub(super) struct Liveness {
     stage: Stage,
-    /// The end of the probe's initial delay, in which the kubelet would not have noticed a failure.
-    delayed_until: Moment,
     threshold: u32,
     /// The number of consecutive failures that count.
     failures: u32,
-    /// The message of the last check, if it has failed.
-    last_failure: Option<String>,
+    /// The result of the last check, if it has failed.
+    last_failure: Option<CheckFault>,
 }
 
 impl Liveness {
@@ -32,7 +30,6 @@ impl Liveness {
         let probe = app.liveness_check.as_ref()?;
         Some(Self {
             stage: Stage::Starting { until: now + app.start_budget },
-            delayed_until: now + probe.initial_delay,
             threshold: probe.failure_threshold,
             failures: 0,
             last_failure: None,
@@ -47,14 +44,14 @@ impl Liveness {
         !matches!(self.stage, Stage::Starting { until } if now < until)
     }
 
-    pub(super) fn handle(&mut self, result: Result<(), String>, now: Moment) -> Option<Event> {
+    pub(super) fn handle(&mut self, result: Result<(), CheckFault>, now: Moment) -> Option<Event> {
         self.last_failure = result.err();
         let Some(failure) = self.last_failure.clone() else {
             self.arm();
             self.failures = 0;
             return None;
         };
-        if !self.is_armed(now) || now < self.delayed_until {
+        if !self.is_armed(now) {
             return None;
         }
         self.failures = self.failures.saturating_add(1);
@@ -65,6 +62,11 @@ impl Liveness {
     pub(super) fn fault(&self) -> Option<Cause> {
         let failure = self.last_failure.clone()?;
         Some(if self.stage == Stage::Started { Cause::LivenessCheck(failure) } else { Cause::NeverLive(failure) })
+    }
+
+    /// Returns true if the last check has failed, and that counts.
+    pub(super) const fn is_failing(&self) -> bool {
+        self.failures > 0
     }
 
     /// Returns the failure that has reached the threshold, if any.

@@ -1,7 +1,7 @@
 //! The input of the state machine.
 
 use crate::clock::Moment;
-use crate::program::app_health::cause::Cause;
+use crate::program::app_health::cause::{Cause, CheckFault};
 use crate::program::app_health::presence::Presence;
 use redleader_core::reply::Token;
 
@@ -21,17 +21,21 @@ pub(crate) enum Observation {
     /// Only the situation has changed.
     Nothing,
     /// The result of `--app-ready`.
-    Health(Result<(), String>),
+    Health(Result<(), CheckFault>),
     /// The result of `--app-detect`.
     Presence(Presence),
     /// CMD has started, or a sidecar's gate has opened.
     Started,
-    /// The state of the proxied ports and the result of the startup check.
-    Startup(Result<(), Cause>),
+    /// The startup check has passed, or there is none.
+    StartupPassed,
+    /// A proxied port is open, and the startup check and the readiness check have passed.
+    Serving,
+    /// One of those is missing.
+    NotServing(Cause),
     /// The app has closed its proxied ports, or another process has opened them.
     PortsClosed,
     /// The result of `--liveness-check`.
-    Liveness(Result<(), String>),
+    Liveness(Result<(), CheckFault>),
     /// CMD has exited, for any reason.
     Exited,
     /// CMD's exit was its own. The error is the exit code, if it counts as a failure.

@@ -2,9 +2,8 @@
 
 use super::liveness::Liveness;
 use super::{Machine, Phase};
+use crate::app_fault::AppFault;
 use crate::clock::Moment;
-use crate::driver::app_fault::AppFault;
-use crate::program::app_health::cause::Cause;
 use crate::program::proxy::{AppState, Startup};
 
 impl Machine {
@@ -12,9 +11,10 @@ impl Machine {
     pub(in crate::program::app_health) fn app_state(&self, now: Moment) -> Option<AppState> {
         let is_unchecked = self.fault.is_none();
         let startup = self.app.startup();
-        let text = || self.explanation().map(|fault| fault.to_string());
+        let text = || self.explanation(now).map(|fault| fault.to_string());
         match self.phase {
             Phase::Standby | Phase::Elected | Phase::Failed => None,
+            Phase::Serving { .. } if self.is_liveness_failing() => text().map(AppState::Failing),
             Phase::Serving { .. } => Some(AppState::Serving),
             Phase::Starting { .. } if is_unchecked && startup == Startup::Unobserved => Some(AppState::Serving),
             // With a startup check, the gate has to close before the first check of a restarted app.
@@ -31,24 +31,39 @@ impl Machine {
         if let Phase::Serving { from } = self.phase { Some(from + self.app.start_budget) } else { None }
     }
 
+    fn is_liveness_failing(&self) -> bool {
+        self.liveness.as_ref().is_some_and(Liveness::is_failing)
+    }
+
     /// Returns the reason why the app does not serve, with its earlier failures.
-    pub(in crate::program::app_health) fn explanation(&self) -> Option<AppFault> {
+    pub(in crate::program::app_health) fn explanation(&self, now: Moment) -> Option<AppFault> {
         let current = self.fault.clone().or_else(|| self.liveness.as_ref().and_then(Liveness::fault));
         let earlier = self.failures.as_ref().filter(|_| !matches!(self.phase, Phase::Serving { .. }));
-        let fault = |text: String, cause: &Cause| AppFault {
-            cause: text,
-            failures: earlier.map_or(0, |failures| failures.count),
-            advice: Some(cause.advice().to_owned()),
+        let is_starting = if self.outage_since().is_some() { self.is_starting(now) } else { self.awaits_liveness(now) };
+        let is_starting = is_starting && !self.is_liveness_failing();
+        let Some(earlier) = earlier else {
+            let Some(cause) = current.as_ref().or(self.campaign.fault()) else { return self.awaited_check() };
+            return Some(AppFault {
+                advice: Some(cause.advice().to_owned()),
+                is_starting,
+                ..AppFault::new(cause.to_string())
+            });
         };
-        let Some(last) = earlier.map(|failures| &failures.last) else {
-            return current.as_ref().or(self.campaign.fault()).map(|cause| fault(cause.to_string(), cause));
+        let last = &earlier.last;
+        let (text, cause) = match (self.phase, &current) {
+            (Phase::Standby | Phase::Failed, Some(current)) => (current.to_string(), current),
+            (Phase::Standby | Phase::Elected, _) => (format!("in its last leadership, {last}"), last),
+            (Phase::Exited { .. } | Phase::Failed, _) => (last.to_string(), last),
+            (_, Some(current)) => (format!("{current}; at its last failure, {last}"), last),
+            (_, None) => (format!("the app is starting; at its last failure, {last}"), last),
         };
-        Some(match (self.phase, current) {
-            (Phase::Standby | Phase::Failed, Some(current)) => fault(current.to_string(), &current),
-            (Phase::Standby | Phase::Elected, _) => fault(format!("in its last leadership, {last}"), last),
-            (Phase::Exited { .. } | Phase::Failed, _) => fault(last.to_string(), last),
-            (_, Some(current)) => fault(format!("{current}; at its last failure, {last}"), last),
-            (_, None) => fault(format!("the app is starting; at its last failure, {last}"), last),
-        })
+        let advice = if self.app.exits_on_failure { cause.advice_at_exit() } else { cause.advice().to_owned() };
+        Some(AppFault { cause: text, failures: earlier.count, advice: Some(advice), is_starting })
+    }
+
+    /// Returns the state of a CMD whose checks have no result yet. Without the proxy, nothing else shows that.
+    fn awaited_check(&self) -> Option<AppFault> {
+        let is_awaited = matches!(self.phase, Phase::Starting { .. }) && self.app.startup() == Startup::Check;
+        is_awaited.then(|| AppFault { is_starting: true, ..AppFault::new("the app is starting") })
     }
 }

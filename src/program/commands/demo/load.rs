@@ -54,8 +54,12 @@ impl Load {
     }
 }
 
+/// The limit of a response's body, which the demo's app leaves empty and the proxy fills with one line.
+const MAX_RESPONSE_BYTES: usize = 1024;
+
 async fn post(port: u16) -> Option<()> {
     let connection = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.ok()?;
-    let response = client::send(connection, client::request(client::Method::POST, "demo", Default::default()), None);
+    let request = client::request(client::Method::POST, "demo", Default::default());
+    let response = client::send(connection, request, client::ReadBody::AtMost(MAX_RESPONSE_BYTES));
     response.await.ok()?.status.is_success().then_some(())
 }

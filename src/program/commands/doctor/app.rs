@@ -1,6 +1,6 @@
 //! The checks that the replicas' apps work, and that the proxy can reach the leader's.
 
-use crate::driver::app_fault::AppFault;
+use crate::app_fault::AppFault;
 use crate::program::commands::doctor::finding::{Finding, Problem};
 use crate::program::commands::observe::Holder;
 use crate::program::http::ReplicaFault;
@@ -17,7 +17,7 @@ pub(super) async fn check(
     let mut findings = Vec::new();
     let mut of_peer_port = None;
     if let Some(holder) = holder {
-        of_peer_port = holder.app_fault(lock).await.map(|rejection| rejection.to_string());
+        of_peer_port = holder.app_fault(lock).await;
         findings.extend(of_peer_port.iter().map(|fault| of_leader(Problem::ProxiedApp, holder, fault)));
         if let Some(settings) = settings {
             findings.extend(check_ports(settings, lock, holder, of_peer_port.is_some()).await);
@@ -36,13 +36,13 @@ pub(super) async fn check(
     findings
 }
 
-fn of_leader(problem: Problem, holder: &Holder, fault: &str) -> Finding {
+fn of_leader(problem: Problem, holder: &Holder, fault: &AppFault) -> Finding {
     finding(problem, &format!("the leader {} does not serve", holder.name()), fault)
 }
 
 /// Creates a finding whose fix is the replica's own advice for that cause, if it has given any.
-fn finding(problem: Problem, subject: &str, fault: &str) -> Finding {
-    let mut fault = AppFault::parse(fault);
+fn finding(problem: Problem, subject: &str, fault: &AppFault) -> Finding {
+    let mut fault = fault.clone();
     let remedy = fault.advice.take().unwrap_or_else(|| problem.remedy().to_owned());
     Finding { remedy, ..Finding::of_all(problem, format!("{subject}: {fault}")) }
 }
@@ -59,7 +59,7 @@ async fn check_ports(settings: &Settings, lock: &str, holder: &Holder, is_app_re
         if !is_about_app {
             findings.push(Finding::of_all(Problem::Proxy, format!("{subject}: {err}")));
         } else if !is_app_reported {
-            findings.push(finding(Problem::ProxiedApp, &subject, &err.to_string()));
+            findings.push(finding(Problem::ProxiedApp, &subject, &AppFault::new(err.to_string())));
         }
     }
     findings

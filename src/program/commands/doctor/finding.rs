@@ -178,15 +178,15 @@ problems! {
     /// The app behind the leader's proxy does not serve.
     ProxiedApp "proxy" Warning
         "requests are held, and then fail"
-        "read the app's log on the leader";
+        "read the app's log on the leader, with `kubectl logs --previous` if its container has restarted";
     /// The app fails on a leader without the proxy, or on a replica while none leads.
     App "app" Warning
         "the app's work is not done"
-        "read the app's log on that replica";
+        "read the app's log on that replica, with `kubectl logs --previous` if its container has restarted";
     /// The app has failed on a standby.
     StandbyApp "standby-app" Warning
         "a failover to that replica may fail"
-        "read the app's log on that replica";
+        "read the app's log on that replica, with `kubectl logs --previous` if its container has restarted";
     /// The Kubernetes API is unavailable.
     Kubernetes "kubernetes" Warning
         "leadership works, but is not published in Kubernetes"

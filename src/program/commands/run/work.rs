@@ -52,6 +52,8 @@ pub(super) fn plan(
         identity: identity.clone(),
         environment: environment(config, listeners),
         release_settings: config.release_settings.clone().filter(|_| ends_with_programs(config)),
+        ttl: config.target.timing.ttl(),
+        routing_delay: config.routing_delay,
         log: *log,
         inherited,
     }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::leadership::{Leadership, NodeView, Vote};
 
+use crate::app_fault::AppFault;
 use crate::clock::Moment;
-use crate::driver::app_fault::AppFault;
 use crate::driver::history::Change;
 use crate::metrics::proxy::{Outcome, ProxyMetrics};
 use crate::program::http::endpoints::Endpoints;
@@ -33,7 +33,7 @@ impl<'a> Sections<'a> {
     }
 
     pub(super) fn render(&self) -> String {
-        let app = self.endpoints.watch.app_fault().map(|fault| app(&AppFault::parse(&fault))).unwrap_or_default();
+        let app = self.endpoints.watch.app_fault().map(|fault| app(&fault)).unwrap_or_default();
         let proxy = self.endpoints.proxy.as_ref().map(|status| proxy(&status.metrics)).unwrap_or_default();
         [self.leader(), self.replica(), app, self.backend(), proxy, self.history()].join("\n")
     }
@@ -199,7 +199,7 @@ impl<'a> Sections<'a> {
     }
 }
 
-fn app(AppFault { cause, failures, advice }: &AppFault) -> String {
+fn app(AppFault { cause, failures, advice, .. }: &AppFault) -> String {
     let mut content = badge("bad", "App not serving") + &format!("<p>{}</p>", escape(cause));
     if *failures > 0 {
         content += &format!("<p>Failures in a row: {failures}.</p>");

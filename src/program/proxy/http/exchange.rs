@@ -119,7 +119,7 @@ impl Exchange<'_> {
             upload = uploaded => Ok(upload),
             () = server.closed() => Ok(Upload::GivenUp),
             _ = not_read => Ok(Upload::GivenUp),
-            cut = self.server.upstream.cut_for(&self.client.socket) => Err(cut),
+            cut = self.server.upstream.request_cut_for(&self.client.socket) => Err(cut),
         }
     }
 
@@ -127,7 +127,7 @@ impl Exchange<'_> {
     pub(super) async fn interruption(&self, stage: Stage) -> Interruption {
         tokio::select! {
             biased;
-            cut = self.server.upstream.cut_for(&self.client.socket) => Interruption::Cut(cut),
+            cut = self.server.upstream.request_cut_for(&self.client.socket) => Interruption::Cut(cut),
             interruption = self.follow_client(stage) => interruption,
             () = self.event_stream_drained(), if stage == Stage::EventStream => Interruption::Cut(Cut::Stream),
         }

@@ -88,6 +88,19 @@ impl Monitor {
         self.wait(end, is_over).await;
     }
 
+    /// Waits until no complete request is without a message from the app, and then briefly for the end of those calls.
+    pub(super) async fn requests_answered(&self) {
+        if self.tracker().open_calls().requests == 0 {
+            return;
+        }
+        self.is_awaited.set(true);
+        while self.tracker().open_calls().requests > 0 {
+            self.changed.notified().await;
+        }
+        let end = clock::now() + WORK_LIMIT;
+        self.wait(|| end, Tracker::is_drained).await;
+    }
+
     /// Appends the final GOAWAY to the client's last bytes, unless it has been sent or these end within a frame.
     pub(super) fn finish(&self, output: &mut Vec<u8>) {
         self.update(|tracker| {

@@ -44,7 +44,7 @@ impl Wrapper {
             return Ok(ChildOutcome { was_stopped: true, ..end });
         };
         log_deadline(token, deadline);
-        let setup = self.setup(self.stop_times(role, deadline, began));
+        let setup = self.setup(role, self.stop_times(role, deadline, began));
         let mut child = match self.start(token, role, program, &setup) {
             Ok(child) => child,
             Err(err) => {
@@ -56,7 +56,7 @@ impl Wrapper {
         let mut foreground = None;
         let mut cgroup_check = std::pin::pin!(warn_of_cgroup_escape(token));
         loop {
-            let gate = self.gate.clone().filter(|gate| !gate.is_empty());
+            let gate = self.gate.clone().filter(|gate| !gate.is_drained());
             let wake_at = self.update_watchdog(token, role, began, &mut child, &mut kill_at);
             end.was_stopped |= kill_at.is_some() && end.status.is_none();
             self.timer.arm(wake_at)?;
@@ -81,7 +81,7 @@ impl Wrapper {
                 changed = self.watch.changed(), if !self.is_election_over => self.is_election_over = !changed,
                 // The signal that stops this replica must not kill the cleanup hook.
                 Some(signal) = self.signals.recv(), if role != Role::OnSteppedDown => child.forward(signal),
-                Some(()) = OptionFuture::from(gate.as_ref().map(|gate| gate.emptied())) => {}
+                Some(()) = OptionFuture::from(gate.as_ref().map(|gate| gate.drained())) => {}
                 never = &mut cgroup_check => match never {},
                 fired = self.timer.fired() => {
                     fired?;
@@ -157,7 +157,7 @@ impl Wrapper {
             self.health.command_started(token).await;
         } else if let Report::Ended(_) = report {
             self.state.main.set(None);
-            child.expect_kill(clock::now() + self.plan.stop_plan.stop_timeout());
+            child.expect_kill(clock::now() + self.leftover_timeout(Role::Main));
             self.health.command_exited().await;
         }
     }
@@ -210,12 +210,16 @@ impl Wrapper {
                 child.set_times(times);
             }
         }
-        let has_requests = self.gate.as_ref().is_some_and(|gate| !gate.is_empty());
+        // An app that has failed a check would not answer its requests anyway.
+        let failed = self.health.failure_in(token);
+        let is_draining = failed.is_none() && self.gate.as_ref().is_some_and(|gate| !gate.is_drained());
+        let termination_grace = failed.and_then(|failed| failed.termination_grace);
+        let stop_timeout = termination_grace.map_or(plan.stop_timeout(), |grace| grace.min(plan.stop_timeout()));
         let kill_at = match phase {
             LeadershipPhase::Leading { .. } => None,
             LeadershipPhase::SteppingDown { .. } if role == Role::OnSteppedDown => None,
-            LeadershipPhase::SteppingDown { reason, .. } if reason.is_voluntary() && has_requests => None,
-            LeadershipPhase::SteppingDown { reason, .. } => Some((reason, now + plan.stop_timeout())),
+            LeadershipPhase::SteppingDown { reason, .. } if reason.is_voluntary() && is_draining => None,
+            LeadershipPhase::SteppingDown { reason, .. } => Some((reason, now + stop_timeout)),
             LeadershipPhase::Over { reason } => Some((reason, now)),
         };
         // This filter removes nothing outside of mutation tests.
@@ -261,7 +265,8 @@ impl Wrapper {
                 end.status = Some(*status);
                 info!(token, program, code = status.code(), elapsed_ms, is_told = end.was_stopped, "program ended");
                 if role == Role::Main && end.was_stopped && *status == Status::Signal(SIGKILL as i32) {
-                    let reason = "it had not exited within --stop-timeout, or within half of --grace after a failure";
+                    let reason = "it had not exited within --stop-timeout, a failed probe's terminationGracePeriodSeconds, \
+                                  or half of --grace after a lost lock";
                     warn!(token, program, reason, "program killed");
                 }
             }
@@ -277,12 +282,12 @@ impl Wrapper {
         }
     }
 
-    fn setup(&self, times: StopTimes) -> Setup {
+    fn setup(&self, role: Role, times: StopTimes) -> Setup {
         let plan = &self.plan;
         Setup {
             times: times.into(),
             stop_signal: plan.work.stop_signal.as_raw(),
-            stop_timeout_us: micros(plan.stop_plan.stop_timeout()),
+            leftover_timeout_us: micros(self.leftover_timeout(role)),
             lost_signal: self.stop_signal(StepDown::RenewTimeout).as_raw(),
             stop_target: plan.work.stop_target,
             cgroup: plan.containment.new_cgroup(),
