@@ -97,7 +97,7 @@ pub fn check_outcome(what: &Operation, outcome: &Outcome) {
 pub fn url(text: &str) {
     // A list that is accepted as a value means the same in a file.
     let in_file: Result<Vec<_>, _> =
-        url_list::of_file(input::typed::trim(text)).into_iter().map(|(url, _)| url).collect();
+        url_list::of_file(input::user_text::trim(text)).into_iter().map(|(url, _)| url).collect();
     if let Ok(in_value) = url_list::of_value(text).into_iter().collect() {
         assert_eq!(in_file, Ok(in_value));
     }

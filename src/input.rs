@@ -9,7 +9,7 @@ pub mod duration;
 pub(crate) mod path;
 mod pem;
 pub(crate) mod secret;
-pub mod typed;
+pub mod user_text;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Read};

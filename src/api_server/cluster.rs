@@ -14,7 +14,7 @@ use super::error::{ConnectError, KubeconfigError};
 use super::kubeconfig::{self, Files, Inherited, Options, ProxyVariables};
 use super::plugin::PluginError;
 use super::token::TokenFile;
-use crate::input::{VARIABLE_PREFIX, path, typed};
+use crate::input::{VARIABLE_PREFIX, path, user_text};
 
 /// The rule that chooses between the pod's service account and a kubeconfig.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -155,7 +155,7 @@ fn service_account(mut config: Config, proxy: Option<Uri>) -> Result<Access, Con
         server: config.cluster_url.to_string().trim_end_matches('/').to_owned(),
         proxy: proxy.as_ref().map(|proxy| proxy.to_string().trim_end_matches('/').to_owned()),
         source: SOURCE.to_owned(),
-        namespace: typed::trim(&config.default_namespace).to_owned(),
+        namespace: user_text::trim(&config.default_namespace).to_owned(),
         namespace_source: SOURCE,
     };
     config.proxy_url = proxy;

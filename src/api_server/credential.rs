@@ -11,7 +11,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::sign::CertifiedKey;
 
-use crate::input::typed;
+use crate::input::user_text;
 
 /// The secrets that a request is sent with. It has no `Debug`, so that it cannot be logged.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(super) struct Credential {
 impl Credential {
     /// Creates a credential from a bearer token. Returns `None` if the token is not a single line of text.
     pub(super) fn bearer(token: &str) -> Option<Self> {
-        let token = typed::trim(token);
+        let token = user_text::trim(token);
         Self::header(&format!("Bearer {token}")).filter(|_| !token.is_empty())
     }
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use thiserror::Error;
 
 use super::credential::Credential;
-use crate::input::{self, ReadError, typed};
+use crate::input::{self, ReadError, user_text};
 
 /// An error from reading a token file.
 #[derive(Debug, Error)]
@@ -47,7 +47,7 @@ impl TokenFile {
 
 fn read(path: &Path) -> Result<Credential, TokenError> {
     let text = input::read_text(path, input::MAX_PASSWORD_BYTES)?;
-    let token = typed::trim(&text);
-    let is_one_word = !typed::is_quoted(token) && token.bytes().all(|byte| byte.is_ascii_graphic());
+    let token = user_text::trim(&text);
+    let is_one_word = !user_text::is_quoted(token) && token.bytes().all(|byte| byte.is_ascii_graphic());
     Credential::bearer(token).filter(|_| is_one_word).ok_or_else(|| TokenError::Form(path.to_owned()))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::typed;
+use super::user_text;
 
 /// Maximum number of digits: more than any useful duration has, and few enough to rule out overflows.
 const MAX_DIGITS: usize = 15;
@@ -35,7 +35,7 @@ pub enum DurationError {
 /// # Errors
 /// Fails if the text is malformed or ambiguous.
 pub fn parse(text: &str) -> Result<Duration, DurationError> {
-    let text = typed::trim(text);
+    let text = user_text::trim(text);
     if text.starts_with('-') {
         return Err(DurationError::Negative);
     }
@@ -55,7 +55,7 @@ pub fn parse(text: &str) -> Result<Duration, DurationError> {
 /// Returns a warning if the decimal point of a valid duration may be meant differently, as in `3.600s` or `1.30h`.
 #[must_use]
 pub fn doubt(text: &str) -> Option<String> {
-    parts(typed::trim(text)).find_map(|(number, unit)| {
+    parts(user_text::trim(text)).find_map(|(number, unit)| {
         let (whole, fraction) = number.split_once('.')?;
         let other = match (unit.to_ascii_lowercase().as_str(), fraction) {
             _ if is_thousands(whole, fraction) && fraction.ends_with('0') => format!("{whole}{fraction}{unit}"),
@@ -84,7 +84,7 @@ fn check(number: &str, unit: &str) -> Result<(), DurationError> {
     }
     let Some((whole, fraction)) = number.split_once(['.', ',']) else { return Ok(()) };
     // Three decimals are common for seconds. With a smaller unit, the point may be a thousands separator.
-    let is_small = ["ms", "mil", "u", "\u{b5}"].iter().any(|small| typed::after(unit, small).is_some());
+    let is_small = ["ms", "mil", "u", "\u{b5}"].iter().any(|small| user_text::after(unit, small).is_some());
     let has_comma = number.contains(',');
     if is_thousands(whole, fraction) && (is_small || has_comma) {
         let decimal = match fraction.trim_end_matches('0') {

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use super::pem::BEGIN_ENCODED;
-use super::typed;
+use super::user_text;
 
 const EXTENSIONS: [&str; 8] = ["pem", "crt", "cer", "key", "p7b", "txt", "conf", "list"];
 
@@ -24,7 +24,7 @@ pub(crate) fn working_directory(pwd: Option<std::ffi::OsString>) -> Option<std::
 /// Returns true if the parent directory is missing and has an unexpanded `~` or variable in its path.
 pub(crate) fn is_unexpanded(path: &Path) -> bool {
     let directory = path.parent().filter(|directory| !directory.exists()).and_then(Path::to_str);
-    directory.is_some_and(|directory| directory.starts_with('~') || typed::has_variable(directory))
+    directory.is_some_and(|directory| directory.starts_with('~') || user_text::has_variable(directory))
 }
 
 /// Returns the message for a file that cannot be opened.

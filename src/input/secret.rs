@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode_str;
 
-use super::typed;
+use super::user_text;
 
 /// A test for a likely mistake, and its description.
 type Mistake = (fn(&str) -> bool, &'static str);
@@ -15,9 +15,9 @@ const MISTAKES: [Mistake; 14] = [
     (|text| text.contains(['\n', '\r']), "has more than one line"),
     (|text| text.trim() != text, "begins or ends with white space"),
     (|text| text.contains(is_hidden), "has an invisible character"),
-    (|text| typed::is_quoted(text.trim_end_matches([',', ';'])), "is in quotes"),
+    (|text| user_text::is_quoted(text.trim_end_matches([',', ';'])), "is in quotes"),
     (|text| text.ends_with("\\n"), "ends with a backslash and an n"),
-    (typed::has_comment, "includes what looks like a comment"),
+    (user_text::has_comment, "includes what looks like a comment"),
     (is_variable, "is an unexpanded variable"),
     (|text| text.contains("://") || text.starts_with('/') && text[1..].contains('/'), "looks like a URL or a path"),
     (is_setting, "includes what looks like the name of a setting"),
@@ -33,7 +33,7 @@ pub(crate) fn likely_mistake(text: &str) -> Option<&'static str> {
 }
 
 fn is_hidden(ch: char) -> bool {
-    !matches!(ch, ' ' | '\t') && (ch.is_control() || typed::is_space_or_invisible(ch))
+    !matches!(ch, ' ' | '\t') && (ch.is_control() || user_text::is_space_or_invisible(ch))
 }
 
 /// Detects a placeholder that Kubernetes, a shell or a template has not expanded.

@@ -7,7 +7,7 @@ use ipnet::IpNet;
 use url::{Host, Position, Url};
 
 use crate::api_server::error::SettingError;
-use crate::input::typed;
+use crate::input::user_text;
 
 /// The values of HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 #[derive(Default)]
@@ -28,7 +28,7 @@ impl Address {
     /// Parses the field `server`. Without a scheme, it means plain HTTP.
     pub(super) fn server(text: &str, warnings: &mut Vec<String>) -> Result<Self, SettingError> {
         let url = parse(text).filter(|url| matches!(url.scheme(), "http" | "https")).ok_or(SettingError::ServerUrl)?;
-        if typed::trim(text) != text {
+        if user_text::trim(text) != text {
             warnings.push("kubectl rejects the blanks around `server`".to_owned());
         }
         if url.password().is_some() || !url.username().is_empty() {
@@ -111,7 +111,7 @@ impl Address {
 
 /// Parses a URL whose scheme defaults to `http`.
 fn parse(text: &str) -> Option<Url> {
-    let text = typed::trim(text);
+    let text = user_text::trim(text);
     let url = if text.contains("://") { Url::parse(text) } else { Url::parse(&format!("http://{text}")) };
     // A password with an unescaped `/`, `?` or `#` would be taken for the port or the path, and be shown.
     url.ok().filter(|url| url.has_host() && !url[Position::BeforePath..].contains('@'))

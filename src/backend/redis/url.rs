@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use percent_encoding::percent_decode_str;
 use thiserror::Error;
 
-use crate::input::{self, typed};
+use crate::input::{self, user_text};
 
 /// A text that must not appear in logs, errors or metrics.
 #[derive(Clone, PartialEq, Eq)]
@@ -171,15 +171,15 @@ impl NodeUrl {
     /// # Errors
     /// Fails if the URL is invalid. The error suggests a fix, and does not quote the URL.
     pub fn parse(text: &str) -> Result<Self, NodeUrlError> {
-        let text = typed::trim(text);
+        let text = user_text::trim(text);
         Self::parse_trimmed(text).map_err(|error| {
-            let looks_right = Self::parse_trimmed(&text.replace(typed::is_invisible, "")).is_ok();
+            let looks_right = Self::parse_trimmed(&text.replace(user_text::is_invisible, "")).is_ok();
             if looks_right { NodeUrlError::Invisible } else { error }
         })
     }
 
     fn parse_trimmed(text: &str) -> Result<Self, NodeUrlError> {
-        if text.starts_with(typed::QUOTES) {
+        if text.starts_with(user_text::QUOTES) {
             return Err(NodeUrlError::Quoted);
         }
         let (transport, rest) = split_scheme(text).ok_or(NodeUrlError::Scheme)?;
@@ -313,7 +313,7 @@ impl NodeUrl {
 }
 
 fn split_scheme(text: &str) -> Option<(Transport, &str)> {
-    SCHEMES.iter().find_map(|(scheme, transport)| Some((*transport, typed::after(text, scheme)?)))
+    SCHEMES.iter().find_map(|(scheme, transport)| Some((*transport, user_text::after(text, scheme)?)))
 }
 
 pub(super) fn begins_with_scheme(text: &str) -> bool {

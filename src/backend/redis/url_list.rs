@@ -2,7 +2,7 @@
 //! (docs/reference/input-formats.md).
 
 use super::url::{NodeUrl, NodeUrlError, begins_with_scheme};
-use crate::input::typed;
+use crate::input::user_text;
 
 /// The result of parsing one list entry.
 pub type Entry = Result<NodeUrl, NodeUrlError>;
@@ -12,16 +12,16 @@ pub type Entry = Result<NodeUrl, NodeUrlError>;
 pub fn of_value(text: &str) -> Vec<Entry> {
     let parse = |url: &str| if url.is_empty() { Err(NodeUrlError::Empty) } else { NodeUrl::parse(url) };
     let mut entries = Vec::new();
-    let lines = lines(typed::trim(text));
+    let lines = lines(user_text::trim(text));
     for (line, _) in &lines {
         match without_comment(line) {
             Ok(None) => {}
             // In a multi-line list, trailing commas are ignored.
             Ok(Some(line)) if lines.len() > 1 => {
-                let urls = line.trim_end_matches(',').split_terminator(',').map(typed::trim);
+                let urls = line.trim_end_matches(',').split_terminator(',').map(user_text::trim);
                 entries.extend(urls.flat_map(split_at_schemes).map(parse));
             }
-            Ok(Some(line)) => entries.extend(typed::items(line).flat_map(split_at_schemes).map(parse)),
+            Ok(Some(line)) => entries.extend(user_text::items(line).flat_map(split_at_schemes).map(parse)),
             Err(error) => entries.push(Err(error)),
         }
     }
@@ -52,7 +52,7 @@ fn lines(text: &str) -> Vec<(String, usize)> {
     for (line, number) in text.replace("\r\n", "\n").split(['\n', '\r']).zip(1..) {
         match lines.last_mut() {
             Some((url, _)) if continues(url, line) => *url += &format!("\n{line}"),
-            Some(_) if typed::trim(line).is_empty() => {}
+            Some(_) if user_text::trim(line).is_empty() => {}
             Some(_) | None => lines.push((line.to_owned(), number)),
         }
     }
@@ -65,25 +65,25 @@ fn continues(url: &str, line: &str) -> bool {
     let is_port_or_db =
         line.starts_with(':') || database.is_some_and(|number| number.bytes().all(|b| b.is_ascii_digit()));
     // A comment does not continue on the next line. Before an `@`, however, a `#` may be part of a password.
-    let is_comment = typed::has_comment(url) || typed::trim(url).starts_with('#');
+    let is_comment = user_text::has_comment(url) || user_text::trim(url).starts_with('#');
     url.contains("://") && (line.starts_with('@') || is_port_or_db && !is_comment)
 }
 
 /// Strips a trailing ` #` comment. Returns `None` if the whole line is a comment.
 fn without_comment(line: &str) -> Result<Option<&str>, NodeUrlError> {
-    let line = typed::trim(line);
+    let line = user_text::trim(line);
     if line.starts_with('#') {
         return Ok(None);
     }
-    let (kept, comment) = line.split_at(typed::comment_start(line).unwrap_or(line.len()));
+    let (kept, comment) = line.split_at(user_text::comment_start(line).unwrap_or(line.len()));
     if split_at_schemes(comment).len() > 1 || comment.contains('@') && !kept.contains('@') {
         return Err(NodeUrlError::InComment);
     }
-    Ok(Some(typed::trim(kept)))
+    Ok(Some(user_text::trim(kept)))
 }
 
 fn is_separator(ch: char) -> bool {
-    ch == ',' || typed::is_space_or_invisible(ch)
+    ch == ',' || user_text::is_space_or_invisible(ch)
 }
 
 /// Splits `text` wherever a scheme follows a separator. A password may contain either of the two alone.

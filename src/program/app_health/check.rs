@@ -6,7 +6,7 @@ use axum::http::HeaderMap;
 use thiserror::Error;
 use url::{Host, Url};
 
-use crate::input::typed;
+use crate::input::user_text;
 
 /// A health check of the app.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,14 +61,14 @@ impl Check {
     /// Fails if the text has none of these forms, or describes an unsupported check.
     pub fn parse(text: &str) -> Result<Self, CheckError> {
         let text = text.trim();
-        if let Some(path) = typed::after(text, "file:") {
+        if let Some(path) = user_text::after(text, "file:") {
             return if path.is_empty() { Err(CheckError::NoPath) } else { Ok(Self::File(PathBuf::from(path))) };
         }
-        if let Some(command) = typed::after(text, "exec:") {
-            let words = typed::words(command).filter(|words| words.first().is_some_and(|word| !word.is_empty()));
+        if let Some(command) = user_text::after(text, "exec:") {
+            let words = user_text::words(command).filter(|words| words.first().is_some_and(|word| !word.is_empty()));
             return words.map(Self::Exec).ok_or(CheckError::NoCommand);
         }
-        let has_scheme = |scheme: &str| typed::after(text, scheme).is_some();
+        let has_scheme = |scheme: &str| user_text::after(text, scheme).is_some();
         if ["https:", "unix:", "tcp:"].into_iter().any(has_scheme) {
             return Err(CheckError::Scheme);
         }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::input::path::is_unexpanded;
-use crate::input::typed;
+use crate::input::user_text;
 use crate::program::app_health::{AppReady, Check};
 use crate::program::cli::AppArgs;
 use crate::program::config::error::ValueError;
@@ -45,7 +45,7 @@ fn parse_detect(text: &str) -> Result<Option<Vec<u16>>, ValueError> {
     if value::is_switch(text) {
         return Err(ValueError::Invalid("is ambiguous, because it could be a port: write on or off"));
     }
-    let ports = typed::items(value::plain(text)?).map(|port| port.parse().map(NonZeroU16::get));
+    let ports = user_text::items(value::plain(text)?).map(|port| port.parse().map(NonZeroU16::get));
     ports
         .collect::<Result<_, _>>()
         .map(Some)
@@ -53,13 +53,13 @@ fn parse_detect(text: &str) -> Result<Option<Vec<u16>>, ValueError> {
 }
 
 pub(super) fn parse_check(text: &str) -> Result<Check, ValueError> {
-    let text = typed::trim(text);
-    if let Some(path) = typed::after(text, "file:").filter(|path| !path.is_empty()) {
+    let text = user_text::trim(text);
+    if let Some(path) = user_text::after(text, "file:").filter(|path| !path.is_empty()) {
         return future_path(path).map(Check::File);
     }
     // Shell-style splitting already handles quotes and comments in a command. In a URL, the parser would silently drop
     // control characters and contact a different address.
-    if typed::after(text, "exec:").is_none() && value::plain(text)?.contains(char::is_control) {
+    if user_text::after(text, "exec:").is_none() && value::plain(text)?.contains(char::is_control) {
         return Err(ValueError::Invalid("contains a tab, a line end or another control character: remove it"));
     }
     Ok(Check::parse(text)?)

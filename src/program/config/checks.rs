@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use crate::input::typed;
+use crate::input::user_text;
 use crate::program::app_health::{AppReady, CHECK_OF_COMMAND, Check, CheckError, ParsedProbe, Probe, WatchedApp};
 use crate::program::cli::RunArgs;
 use crate::program::config::app;
@@ -85,7 +85,7 @@ fn probe(
     proxy: Option<&Settings>,
     errors: &mut ConfigErrors,
 ) -> Option<(Probe, Form)> {
-    let text = typed::trim(errors.not_empty(flag, text)?);
+    let text = user_text::trim(errors.not_empty(flag, text)?);
     let (probe, form) = if text.starts_with('{') {
         let ParsedProbe { probe, is_grpc } =
             errors.check(flag, Probe::parse(text, |port| default_host(proxy, port)))?;

@@ -1,6 +1,6 @@
 //! The configuration of `inject`.
 
-use crate::input::{VARIABLE_PREFIX, typed};
+use crate::input::{VARIABLE_PREFIX, user_text};
 use crate::program::cli::{self, InjectArgs};
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::{ConfigErrors, FromArgs};
@@ -89,7 +89,7 @@ impl FromArgs<InjectArgs> for InjectConfig {
 
 /// Returns the items of a flag that may be repeated or comma-separated.
 fn items(lists: &[String]) -> impl Iterator<Item = &str> {
-    lists.iter().flat_map(|list| typed::items(list))
+    lists.iter().flat_map(|list| user_text::items(list))
 }
 
 fn image(text: &str) -> Result<&str, ValueError> {
@@ -123,7 +123,7 @@ fn setting(text: &str) -> Result<(String, String), ValueError> {
         name.starts_with(VARIABLE_PREFIX) && name.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_')
     };
     let form = "must be REDLEADER_NAME=VALUE: set the app's own environment variables in its manifest";
-    let pair = text.split_once('=').map(|(name, value)| (typed::trim(name), value));
+    let pair = text.split_once('=').map(|(name, value)| (user_text::trim(name), value));
     let (name, value) = pair.filter(|(name, _)| is_name(name)).ok_or(ValueError::Invalid(form))?;
     if let Some(unknown) = cli::unknown_settings(vec![name.to_owned()]).pop() {
         return Err(ValueError::UnknownSetting(unknown));

@@ -2,7 +2,7 @@
 
 use crate::api_server::lease::{DEFAULT_DURATION, MIN_EXTEND_INTERVAL, MIN_TTL};
 use crate::api_server::{Cluster, LeaseLock};
-use crate::input::typed;
+use crate::input::user_text;
 use crate::program::cli::TargetArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
@@ -23,7 +23,7 @@ pub(super) fn read(args: &TargetArgs, cluster: Cluster, errors: &mut ConfigError
     }
     let lease = errors.check(FLAG, parse(text, cluster))?;
     // Accept a matching `--lock`, because a wrapper sets REDLEADER_LOCK for its child.
-    if args.lock.as_deref().is_some_and(|lock| typed::trim(lock) != lease.name) {
+    if args.lock.as_deref().is_some_and(|lock| user_text::trim(lock) != lease.name) {
         errors.add(FLAG, ValueError::Conflicts("another name in --lock: the lock has the name of its Lease"));
     }
     Some(lease)

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::backend::redis::node::{NodeSettings, Password, TlsFileError, TlsFiles};
 use crate::backend::redis::url::{NodeUrl, Secret};
 use crate::backend::redis::url_list;
-use crate::input::{self, typed};
+use crate::input::{self, user_text};
 use crate::program::cli::{Environment, RedisArgs};
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
@@ -53,8 +53,8 @@ impl NodeList {
             errors.add(FLAG, ValueError::Required { variable: "REDLEADER_REDIS" });
         }
         // Trimming is safe, because a Redis username cannot contain whitespace.
-        let username = errors.not_empty(USERNAME, args.redis_username.as_deref().map(typed::trim));
-        if username.is_some_and(typed::has_comment) {
+        let username = errors.not_empty(USERNAME, args.redis_username.as_deref().map(user_text::trim));
+        if username.is_some_and(user_text::has_comment) {
             errors.add(USERNAME, ValueError::Comment);
         }
         let password = password(args, errors);
@@ -140,7 +140,7 @@ pub(super) fn next(values: &[String], errors: &mut ConfigErrors) -> Option<Vec<N
 
 fn urls_of_values(flag: &'static str, values: &[String], is_on_argv: bool, errors: &mut ConfigErrors) -> Vec<NodeUrl> {
     let mut urls = Vec::new();
-    if values.iter().any(|value| typed::is_quoted(typed::trim(value))) {
+    if values.iter().any(|value| user_text::is_quoted(user_text::trim(value))) {
         errors.add(flag, ValueError::Quoted);
         return urls;
     }

@@ -1,7 +1,7 @@
 //! Computes the replica's rank from `--priority` or `--prefer-zone`.
 
 use crate::election::Priority;
-use crate::input::typed;
+use crate::input::user_text;
 use crate::program::cli::PriorityArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
@@ -26,7 +26,7 @@ pub(super) fn rank(args: &PriorityArgs, errors: &mut ConfigErrors) -> Option<u8>
         errors.add("--priority", ValueError::Conflicts("--prefer-zone"));
     }
     let preferred =
-        value::plain(preferred).and_then(|zones| typed::items(zones).map(zone).collect::<Result<Vec<_>, _>>());
+        value::plain(preferred).and_then(|zones| user_text::items(zones).map(zone).collect::<Result<Vec<_>, _>>());
     let preferred = preferred
         .and_then(|zones| if zones.len() > MAX_ZONES { Err(ValueError::TooManyZones(MAX_ZONES)) } else { Ok(zones) });
     let preferred = errors.check("--prefer-zone", preferred)?;

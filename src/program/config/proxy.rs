@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::input::typed;
+use crate::input::user_text;
 use crate::program::cli::ProxyArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
@@ -74,7 +74,7 @@ fn ports(lists: &[String], peer: SocketAddr, errors: &mut ConfigErrors) -> Optio
     let lists: Vec<&str> = lists.iter().filter_map(|list| errors.check(FLAG, value::plain(list))).collect();
     let of_entry = |index: usize| move |err| ValueError::ProxyPort { position: index + 1, err };
     let mut ports = Vec::new();
-    for (index, entry) in lists.into_iter().flat_map(typed::items).enumerate() {
+    for (index, entry) in lists.into_iter().flat_map(user_text::items).enumerate() {
         ports.extend(errors.check(FLAG, proxy_port::parse(entry, peer.ip()).map_err(of_entry(index))));
     }
     // After an invalid entry, the positions of the others would be wrong.

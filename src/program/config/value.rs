@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::input::duration;
-use crate::input::typed::{self, QUOTES, has_comment, is_quoted, is_space_or_invisible};
+use crate::input::user_text::{self, QUOTES, has_comment, is_quoted, is_space_or_invisible};
 use crate::program::config::error::ValueError;
 use crate::program::http::ControlAddress;
 use redleader_core::name::LockName;
@@ -41,7 +41,7 @@ pub enum WaitFor {
 
 /// Parses an on/off value. An empty value means off, because a manifest entry without a value produces one.
 pub(super) fn switch(text: &str) -> Result<bool, ValueError> {
-    if typed::trim(text).is_empty() {
+    if user_text::trim(text).is_empty() {
         return Ok(false);
     }
     choice(text, &[("on", true), ("off", false), ("true", true), ("false", false), ("yes", true), ("no", false)])
@@ -54,7 +54,7 @@ pub(super) fn is_switch(text: &str) -> bool {
 
 /// Trims a value. Quotes and comments, which an env file may leave in a value, are reported as specific errors.
 pub(super) fn plain(text: &str) -> Result<&str, ValueError> {
-    let text = typed::trim(text);
+    let text = user_text::trim(text);
     if text.is_empty() {
         return Err(ValueError::Empty);
     }
@@ -76,7 +76,7 @@ pub(super) fn choice<T: Copy>(text: &str, choices: &[(&str, T)]) -> Result<T, Va
 
 /// Returns the path verbatim if the file exists, and otherwise parses it with [`plain`].
 pub(super) fn path(text: &str) -> Result<PathBuf, ValueError> {
-    let existing = [text, typed::trim(text)].into_iter().find(|text| Path::new(text).exists());
+    let existing = [text, user_text::trim(text)].into_iter().find(|text| Path::new(text).exists());
     existing.map_or_else(|| plain(text), Ok).map(PathBuf::from)
 }
 
@@ -88,7 +88,7 @@ fn is_blank(ch: char) -> bool {
 /// Parses a lock name, which is used verbatim as the key. Obvious mistakes are rejected, because replicas that receive
 /// the name in different ways would end up with different locks.
 pub(super) fn lock_name(name: &str) -> Result<LockName, ValueError> {
-    if typed::trim(name).is_empty() {
+    if user_text::trim(name).is_empty() {
         return Err(ValueError::Empty);
     }
     if name.trim_matches(is_blank).len() < name.len() {
@@ -110,7 +110,7 @@ pub(super) fn lock_name_warning(name: &LockName) -> Option<&'static str> {
         Some("begins with `#`, which a shell and some env files treat as a comment")
     } else if name.starts_with(QUOTES) || name.ends_with(QUOTES) {
         Some("has a quote at an end")
-    } else if typed::has_variable(name) {
+    } else if user_text::has_variable(name) {
         Some("contains a variable that was not replaced")
     } else if name.split('%').skip(1).any(|rest| rest.starts_with(|ch: char| ch.is_ascii_alphabetic())) {
         Some("contains a specifier such as `%i`, which systemd replaces in a unit file but not in an env file")

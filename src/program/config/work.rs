@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::input::typed;
+use crate::input::user_text;
 use crate::program::cli::WorkArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::{ConfigErrorEntry, ConfigErrors};
@@ -147,12 +147,12 @@ fn on_lost(text: &str) -> Result<OnLost, ValueError> {
 /// Parses a signal name, with or without the `SIG` prefix.
 fn signal(name: &str) -> Result<Signal, ValueError> {
     let name = plain(name)?;
-    choice(typed::after(name, "SIG").unwrap_or(name), &SIGNALS)
+    choice(user_text::after(name, "SIG").unwrap_or(name), &SIGNALS)
 }
 
 /// Warns about arguments that an editor has probably altered. They are still passed on unchanged.
 fn warn_of_odd_words(flag: &str, words: &[OsString], errors: &mut ConfigErrors) {
-    let is_curly = |ch: char| !ch.is_ascii() && typed::QUOTES.contains(&ch);
+    let is_curly = |ch: char| !ch.is_ascii() && user_text::QUOTES.contains(&ch);
     let is_odd = |word: &str| word.starts_with(is_curly) || word.ends_with(['\r', '\u{a0}', '\u{200b}', '\u{feff}']);
     if let Some(at) = words.iter().position(|word| word.to_str().is_some_and(is_odd)) {
         let odd = "begins with a typographic quote, or ends in a CR or an invisible character";
@@ -167,7 +167,7 @@ fn hook(flag: &'static str, text: Option<&str>, errors: &mut ConfigErrors) -> Op
 /// Splits a hook into arguments. Returns an empty list if there is no hook.
 fn words(text: Option<&str>) -> Result<Vec<OsString>, ValueError> {
     let Some(text) = text else { return Ok(Vec::new()) };
-    match typed::words(text) {
+    match user_text::words(text) {
         None => Err(ValueError::OpenQuote),
         Some(words) if words.is_empty() => Err(ValueError::Empty),
         Some(words) => Ok(words.into_iter().map(OsString::from).collect()),

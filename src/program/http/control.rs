@@ -23,7 +23,7 @@ use super::response::line;
 use crate::backend::redis::node::NodeSettings;
 use crate::backend::redis::node::subscription::roll_call;
 use crate::driver::requests::NotTaken;
-use crate::input::{duration, typed};
+use crate::input::{duration, user_text};
 use redleader_core::event::StepDown;
 use redleader_core::name::Identity;
 use redleader_core::request::{LOWEST_PRIORITY_FOR, Request};
@@ -67,7 +67,7 @@ impl ControlAddress {
         if let Some(name) = text.strip_prefix('@') {
             return is_name(name).then(|| Self::Abstract(name.to_owned())).ok_or(ControlAddressError::Form);
         }
-        if let Some(path) = typed::after(text, "unix:") {
+        if let Some(path) = user_text::after(text, "unix:") {
             let path = path.strip_prefix("//").unwrap_or(path);
             let is_path = is_name(path) && path.starts_with('/');
             return is_path.then(|| Self::Path(path.into())).ok_or(ControlAddressError::Form);

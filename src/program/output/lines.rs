@@ -10,7 +10,7 @@ use std::ops::Deref;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::input::typed::is_invisible;
+use crate::input::user_text::is_invisible;
 
 /// The maximum length of a text line or JSON string. Writes of up to 4096 bytes to a pipe are atomic.
 pub const MAX_BYTES: usize = 3000;
