@@ -68,7 +68,10 @@ fn dispatch(command: Command) -> u8 {
         },
         Command::DieWithParent(args) => {
             let error = die_with_parent::exec(&args);
-            log::print_supervision_error(args.json, &error);
+            // The parent of a check has been sent the error.
+            if !args.check {
+                log::print_supervision_error(args.json, &error);
+            }
             die_with_parent::exit_code(&error).code()
         }
     }

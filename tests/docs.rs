@@ -278,3 +278,13 @@ fn duration(text: &str) -> Duration {
 fn first_cells(page: &str, header: &str) -> Vec<String> {
     table(page, header).into_iter().map(|row| row[0].clone()).collect()
 }
+
+#[test]
+fn the_architecture_names_every_module() {
+    let page = std::fs::read_to_string("ARCHITECTURE.md").unwrap();
+    let files = ["src", "src/program"].into_iter().flat_map(|directory| std::fs::read_dir(directory).unwrap());
+    let modules = files.map(|file| file.unwrap().path().with_extension("").display().to_string());
+    let is_named = |module: &String| ["`", ".rs`"].iter().any(|end| page.contains(&format!("`{module}{end}")));
+    let missing: Vec<String> = modules.filter(|module| module != "src/lib" && !is_named(module)).collect();
+    assert!(missing.is_empty(), "add these to ARCHITECTURE.md: {missing:?}");
+}

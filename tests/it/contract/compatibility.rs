@@ -184,6 +184,25 @@ fn stop_target_and_app_detect_have_the_same_effect() {
     }
 }
 
+const LIVENESS_CHECK: &str = "--liveness-check";
+
+#[test]
+#[ignore = "needs an earlier release: make test"]
+fn a_failed_liveness_check_has_the_same_effect() {
+    let both = Binaries::find();
+    let server = Server::start(Flavour::Redis70, ServerOptions::new());
+    let has_flag = |binary: &&PathBuf| flags(binary, "run").contains_key(LIVENESS_CHECK);
+    for (binary, lock) in [&both.last, &both.this].into_iter().filter(has_flag).zip(["first", "second"]) {
+        let probe = r#"{"exec": {"command": ["false"]}, "failureThreshold": 1, "timeoutSeconds": 20}"#;
+        let options = ReplicaOptions::new(lock, "a", &[server.url()]).binary(binary.clone());
+        let options = options.args(["--ttl", "2s", "--node-timeout", "300ms", "--proxy-startup-check", "file:/"]);
+        let job = options.args([LIVENESS_CHECK, probe]).child(["sleep", "600"]).start();
+        assert_eq!(job.wait_for_message("liveness check failed", 1, SOON).number("threshold"), Some(1));
+        assert_eq!(job.wait_for_message("stepped down", 1, SOON).text("reason"), "app-unhealthy");
+        job.wait_for_message("program started", 2, SOON);
+    }
+}
+
 /// Flags of the Lease backend, which `tests/e2e` covers on a real API server.
 const LEASE_FLAGS: [&str; 3] = ["--lease", "--kubeconfig", "--context"];
 
@@ -496,6 +515,7 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
         let is_given = |flag: &str| {
             given.contains(&flag)
                 || APP_FLAGS.contains(&flag)
+                || flag == LIVENESS_CHECK
                 || PROXY_FLAGS.contains(&flag)
                 || PROXY_TIMING.iter().any(|[name, _]| *name == flag)
                 || LEASE_FLAGS.contains(&flag)

@@ -346,7 +346,9 @@ fn an_invalid_check_is_rejected_and_one_that_cannot_run_is_logged() {
         assert!(stderr.contains(expected) && !stderr.contains("S3cr3t"), "{check}: {stderr}");
     }
     let program = Path::new("/nonexistent/check");
-    let a = replica(&nodes, "refused", "a", &format!("exec:{}", program.display()));
+    // A check starts this binary first, which can take longer than the interval of `SETTINGS` on a busy host.
+    let check = format!("exec:{}", program.display());
+    let a = ReplicaOptions::new("refused", "a", &nodes.urls()).args(["--app-ready", &check]).start();
     let line = a.wait_for_message("app not healthy", 1, SLOW);
     assert!(line.text("reason").contains("cannot run the command"), "{:?}", line.json);
 }
