@@ -219,6 +219,7 @@ fn checks_that_cannot_work_are_rejected() {
         (&[&sidecar, &env(EXIT_ON_FAILURE, "on")], "it needs wrap.enabled"),
         (&[&sidecar, &env(READINESS, "file:/a")], "with a sidecar, use app.readinessProbe"),
         (&[&env(EXIT_ON_FAILURE, "always")], "must be true or false"),
+        (&[&exits, &env("REDLEADER_KEEP_FOR", "1m")], "cannot be used with wrap.exitOnFailure"),
         (&[&env(READINESS, "ready")], "must be a path such as /healthz"),
         (&[&env(FORWARDED_FOR, "keep")], "it needs proxy.enabled"),
         (&[&proxy(), &env(FORWARDED_FOR, "on")], "must be one of append, keep"),

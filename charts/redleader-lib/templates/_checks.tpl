@@ -131,6 +131,7 @@ produce. `?` stands for a value that is only known in the pod.
   "REDLEADER_PROXY_FORWARDED_FOR is about the proxy: it needs proxy.enabled" (and $env.PROXY_FORWARDED_FOR (not .Values.proxy.enabled))
   "REDLEADER_PROXY_DRAIN_TIMEOUT is about the proxy: it needs proxy.enabled" (and $env.PROXY_DRAIN_TIMEOUT (not .Values.proxy.enabled))
   "REDLEADER_KEEP_FOR needs wrap.onExit to be exit: leave one out" (and $env.KEEP_FOR (has $env.ON_EXIT (list "restart" "release")))
+  "REDLEADER_KEEP_FOR cannot be used with wrap.exitOnFailure, which treats every exit as a failure: leave one out" (and $env.KEEP_FOR (has $env.EXIT_ON_FAILURE (list "on" "true")))
   "REDLEADER_LISTEN is not where the probes come to: set the value listen instead" (and (not (get (.Values.settings | default dict) "REDLEADER_LISTEN")) (not (regexMatch (printf "[?]|:%s$" (include "redleader.port" .)) $env.LISTEN))) -}}
 {{- if $applies }}{{ fail $reason }}{{ end -}}
 {{- end -}}
