@@ -6,7 +6,7 @@
 //!
 //! `server` accepts a connection, and gives it to `http` or `stream`. They ask the `router` for an `upstream`, which
 //! the `gate` opens on the leader, and a `greeting` on a standby. Until then they wait in a `queue`. Each `failure`
-//! goes to the `log`.
+//! goes to the `log`, as do `lost_streams`.
 //!
 //! The proxy has its own thread, so that load delays neither extends nor probes. All its tasks run on that thread,
 //! and share their state without locks.
@@ -16,6 +16,7 @@ mod http;
 mod stream;
 pub mod http2;
 mod router;
+mod lost_streams;
 mod queue;
 mod gate;
 mod connect_limit;

@@ -1,11 +1,9 @@
 //! The state that all connections share, and one try to reach the leader's app with it.
 //!
-//! `holding` repeats that try for a request, `leader` follows the election, `lost_streams` reports the streams that
-//! end with their leader, and `shutdown` stops the proxy.
+//! `holding` repeats that try for a request, `leader` follows the election, and `shutdown` stops the proxy.
 
 mod holding;
 mod leader;
-mod lost_streams;
 mod shutdown;
 
 use std::cell::{Cell, RefCell};
@@ -23,6 +21,7 @@ use super::gate::{Gate, GateError};
 use super::greeting::{self, Peer, PeerConnection, PeerError, Reason, Rejection};
 use super::group::Group;
 use super::log::{Event, Log};
+use super::lost_streams::LostStreams;
 use super::queue::Queue;
 use super::settings::{HoldLimits, Port, Protocol, Settings};
 use super::slots::Slots;
@@ -33,7 +32,6 @@ use crate::clock::{self, Moment};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::metrics::proxy::ProxyMetrics;
-use lost_streams::LastInquiry;
 use redleader_core::name::Replica;
 use redleader_core::reply::Token;
 
@@ -78,6 +76,7 @@ pub(super) struct Router {
     pub(super) context: Context,
     pub(super) gate: Gate,
     pub(super) log: Log,
+    pub(super) lost_streams: Rc<LostStreams>,
     pub(super) slots: Slots,
     pub(super) status: Status,
     /// The accepted connections, which drain when the proxy stops.
@@ -97,15 +96,16 @@ pub(super) struct Router {
     queues: RefCell<HashMap<SocketAddr, Weak<Queue>>>,
     held: Cell<usize>,
     request_held: Notify,
-    last_inquiry: Rc<LastInquiry>,
 }
 
 impl Router {
     pub(super) fn new(context: Context, status: Status) -> Self {
         let outgoing = Arc::new(Semaphore::new(context.max_outgoing));
+        let log = Log::default();
         Self {
             gate: Gate::new(Arc::clone(&status.gate), context.watch.clone(), Arc::clone(&outgoing)),
-            log: Log::default(),
+            lost_streams: LostStreams::new(context.replica.lock.clone(), log.clone(), context.metrics.clone()),
+            log,
             slots: Slots::new(context.settings.max_connections),
             accepted: Rc::default(),
             forwarded: Rc::default(),
@@ -119,7 +119,6 @@ impl Router {
             queues: RefCell::default(),
             held: Cell::new(0),
             request_held: Notify::new(),
-            last_inquiry: Rc::default(),
             status,
             context,
         }

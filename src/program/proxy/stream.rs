@@ -62,7 +62,7 @@ async fn relay_with(tracker: Tracker, client: &Socket, upstream: Upstream, read_
     let stream = Stream::new(client, &upstream, &monitor, router);
     let ending = stream.run(read_ahead).await;
     if let Ending::Cut(cut @ Cut::Superseded) = ending {
-        router.report_if_leader_is_gone(&upstream, client, cut.to_string());
+        router.lost_streams.report_if_leader_is_gone(&upstream, client, cut.to_string());
     }
     let tail = stream.finish(ending);
     let app = upstream.socket.address;
@@ -245,7 +245,7 @@ impl<'a> Stream<'a> {
         if pipe.sender == Side::App
             && let Some(fault) = pipe.from.fault_before_fin()
         {
-            self.router.report_if_leader_is_gone(self.upstream, pipe.to, fault.to_string());
+            self.router.lost_streams.report_if_leader_is_gone(self.upstream, pipe.to, fault.to_string());
         }
         // A reset may follow a complete message, for example if its sender has closed with unread input.
         if let Err(err) = delivery::wait(pipe.to, Output::Complete, delivered).await {
