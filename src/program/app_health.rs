@@ -1,8 +1,8 @@
 //! Watches the app, and makes its health a condition of leadership.
 //!
 //! `detect`, `leader_checks` and the health check below only observe. They report to the `monitor`, whose `machine`
-//! decides what follows from a check. The checks run on the main thread instead of the election's thread, and each has a timeout. A
-//! hung app or check therefore delays no extend.
+//! decides what follows from a check. The checks run on the main thread instead of the election's thread, and each
+//! has a timeout. A hung app or check therefore delays no extend.
 
 mod machine;
 mod monitor;

@@ -1,7 +1,7 @@
 //! The command-line interface. No other module reads the arguments or the environment.
 //!
-//! clap takes every value as raw text, and [`crate::program::config`] parses it. clap would echo a value that it rejects, and
-//! the value may be a URL with a password.
+//! clap takes every value as raw text, and [`crate::program::config`] parses it. clap would echo a value that it
+//! rejects, and the value may be a URL with a password.
 //!
 //! The doc comments on commands and flags are the `--help` text, from which `UPDATE=1 cargo test --test docs` generates
 //! the flag tables of the manual. A computed default goes at the end of the first paragraph as `(default: …)`.

@@ -155,7 +155,8 @@ impl AppMonitor {
             }
             Event::SteppingDown { cause, failures } => {
                 let hint = cause.advice();
-                warn!(token, reason = %cause, output = cause.output(), failures, hint, "app not serving: stepping down");
+                let output = cause.output();
+                warn!(token, reason = %cause, output, failures, hint, "app not serving: stepping down");
             }
         }
     }

@@ -381,8 +381,8 @@ pub struct WorkArgs {
     pub on_exit: String,
     /// Hand over and exit when CMD exits or fails a check, so that the kubelet starts a fresh container.
     ///
-    /// This overrides `--on-exit`. The exit code is that of CMD, or 1 if that is 0 or a check has failed. After `resign`
-    /// or a lost lock, the replica stays.
+    /// This overrides `--on-exit`. The exit code is that of CMD, or 1 if that is 0 or a check has failed. After
+    /// `resign` or a lost lock, the replica stays.
     #[arg(long, value_name = "on|off", env = "REDLEADER_EXIT_ON_FAILURE", hide_env_values = true)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
     pub exit_on_failure: String,

@@ -4,7 +4,8 @@
 //! printed only after a replica has logged or reported it. Every wait has a timeout, after which the demo exits with 1.
 //!
 //! The demo cleans up after itself. Its Redis nodes write no files, every process dies with this one
-//! ([`crate::program::commands::die_with_parent`]), and it deletes the lock's keys from Redis nodes that the user provided.
+//! ([`crate::program::commands::die_with_parent`]), and it deletes the lock's keys from Redis nodes that the user
+//! provided.
 
 mod scenario;
 mod processes;

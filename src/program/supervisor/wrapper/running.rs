@@ -265,8 +265,8 @@ impl Wrapper {
                 end.status = Some(*status);
                 info!(token, program, code = status.code(), elapsed_ms, is_told = end.was_stopped, "program ended");
                 if role == Role::Main && end.was_stopped && *status == Status::Signal(SIGKILL as i32) {
-                    let reason = "it had not exited within --stop-timeout, a failed probe's terminationGracePeriodSeconds, \
-                                  or half of --grace after a lost lock";
+                    let reason = "it had not exited within --stop-timeout, a failed probe's \
+                                  terminationGracePeriodSeconds, or half of --grace after a lost lock";
                     warn!(token, program, reason, "program killed");
                 }
             }
