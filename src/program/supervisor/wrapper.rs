@@ -15,7 +15,6 @@ use rustix::process::{Signal, getpid, set_child_subreaper};
 use tokio::sync::mpsc;
 use tracing::{debug, error, info, warn};
 
-use self::failure::Handover;
 use super::containment::Containment;
 use super::executable::Programs;
 use super::forward::{self, FORWARDED};
@@ -144,6 +143,13 @@ enum Exit {
     Now(u8),
     /// After a failure with `--exit-on-failure`.
     AfterHandover(Handover),
+}
+
+/// A handover that ends with the exit of the process.
+#[derive(Clone, Copy, Debug)]
+struct Handover {
+    code: u8,
+    drained_at: Moment,
 }
 
 /// The outcome of running a child.

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 
-use super::{FOREVER, Role, Wrapper};
-use crate::clock::{self, Moment, millis};
+use super::{FOREVER, Handover, Role, Wrapper};
+use crate::clock::{self, millis};
 use crate::program::output::exit::ExitCode;
 use crate::program::supervisor::policy::OnExit;
 use redleader_core::event::StepDown;
@@ -21,13 +21,6 @@ const FAILED: u8 = 1;
 const LEFTOVER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval between lock checks for the successor. A draining replica would otherwise take half a TTL to see it.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
-
-/// A handover that ends with the exit of the process.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Handover {
-    code: u8,
-    drained_at: Moment,
-}
 
 impl Wrapper {
     /// Returns the time that processes get to exit after a child has left them behind.
