@@ -92,6 +92,12 @@ impl AppMonitor {
         self.failed().filter(|failed| failed.token == token)
     }
 
+    /// Returns this replica's pod.
+    #[must_use]
+    pub const fn pod(&self) -> &OwnPod {
+        &self.pod
+    }
+
     fn failed(&self) -> MutexGuard<'_, Option<FailedApp>> {
         self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -58,6 +58,9 @@ pub(super) fn routed(endpoints: &Endpoints) -> Response {
         None if endpoints.proxy.is_some() && leadership.draining => {
             line(StatusCode::SERVICE_UNAVAILABLE, "draining: send new connections to the other replicas")
         }
+        Some(_) if endpoints.routing.as_ref().is_some_and(Routing::is_leaving) => {
+            line(StatusCode::SERVICE_UNAVAILABLE, "exiting after a failure of the app")
+        }
         _ if endpoints.proxy.as_ref().is_some_and(is_isolated) => line(
             StatusCode::SERVICE_UNAVAILABLE,
             format_args!("the backend and the leader are unreachable; {}", endpoints.watch.reason(&leadership, now)),

@@ -33,6 +33,13 @@ impl OwnPod {
         }
     }
 
+    /// Makes a labelled pod unready, so that it also leaves the Services that select all replicas.
+    pub fn leave_services(&self) {
+        if let Some(routing) = &self.routing {
+            routing.leave();
+        }
+    }
+
     fn read<T>(&self, read: impl FnOnce(&Pod) -> T) -> Option<T> {
         self.latest.as_ref()?.borrow().as_ref().map(read)
     }

@@ -8,12 +8,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub struct Routing {
     may_be_labelled: Arc<AtomicBool>,
     awaits_app: Arc<AtomicBool>,
+    is_leaving: Arc<AtomicBool>,
 }
 
 impl Routing {
     /// Returns the initial state, which assumes that a previous container may have left the leader label behind.
     pub(super) fn unknown() -> Self {
-        Self { may_be_labelled: Arc::new(AtomicBool::new(true)), awaits_app: Arc::default() }
+        Self {
+            may_be_labelled: Arc::new(AtomicBool::new(true)),
+            awaits_app: Arc::default(),
+            is_leaving: Arc::default(),
+        }
     }
 
     pub(super) fn set(&self, may_be_labelled: bool) {
@@ -28,6 +33,16 @@ impl Routing {
 
     pub(super) fn await_app(&self, awaits: bool) {
         self.awaits_app.store(awaits, Ordering::Release);
+    }
+
+    pub(super) fn leave(&self) {
+        self.is_leaving.store(true, Ordering::Release);
+    }
+
+    /// Returns true if the process is about to exit, although its pod is not terminating.
+    #[must_use]
+    pub fn is_leaving(&self) -> bool {
+        self.is_leaving.load(Ordering::Acquire)
     }
 
     /// Returns true if the app is still starting.

@@ -44,6 +44,8 @@ impl Wrapper {
     pub(super) async fn finish_handover(&mut self, Handover { code, drained_at }: Handover) -> io::Result<u8> {
         // A Service that selects the leader's label changes only when the successor has moved that label.
         let routing_changed_at = if self.await_successor().await? { clock::now() } else { drained_at };
+        // Until then, this pod was that Service's only endpoint. Without the label, the drain has made it unready.
+        self.health.pod().leave_services();
         let until = routing_changed_at + self.plan.routing_delay;
         while clock::now() < until && !self.is_election_over {
             self.idle(Some(until)).await?;
