@@ -46,6 +46,11 @@ pub fn ready(pods: &[Value]) -> Vec<String> {
     pods.iter().filter(|pod| condition(pod, "Ready") == Some("True")).map(name).collect()
 }
 
+/// Returns the restart count of a pod's first container.
+pub fn restarts(pod: &Value) -> u64 {
+    pod["status"]["containerStatuses"][0]["restartCount"].as_u64().unwrap_or_default()
+}
+
 /// Returns the value of the role label.
 pub fn role(pod: &Value) -> Option<&str> {
     pod["metadata"]["labels"][ROLE].as_str()

@@ -297,6 +297,14 @@ impl<'a> Release<'a> {
         self.cluster.request("POST", &path, &body).map_or(0, |(status, _)| status)
     }
 
+    /// Waits until a pod's first container has more restarts than `before`, and returns the end of its previous run.
+    #[track_caller]
+    pub fn wait_for_restart(&self, pod: &str, before: u64) -> Value {
+        let pod =
+            eventually("the container restarts", LONG, || self.pod(pod).filter(|pod| pod::restarts(pod) > before));
+        pod["status"]["containerStatuses"][0]["lastState"]["terminated"].clone()
+    }
+
     /// Returns the total number of container restarts in the replicas.
     pub fn restarts(&self) -> u64 {
         let count = |pod: &Value, kind: &str| -> u64 {

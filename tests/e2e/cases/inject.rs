@@ -1,10 +1,13 @@
 //! `redleader inject` on running workloads, with the commands of docs/guides/existing-workloads.md.
 
 mod adoption;
+mod crashes;
 mod drift;
 mod helm;
+mod server;
 mod shell;
 mod slow_stop;
+mod upgrade;
 
 use super::recipes::apps::App;
 use crate::case::Case;
@@ -17,6 +20,29 @@ pub const CASES: &[Case] = &[
         adoption::pushgateway,
         "a running Pushgateway is adopted with its data, fails no request in a handover, and fails over when it hangs",
     ),
+    Case::new(
+        "inject-crashes",
+        crashes::with_a_standby,
+        "an app that starts only once in a container survives crashes and resignations, which the kubelet counts",
+    ),
+    Case::new(
+        "inject-crashes-alone",
+        crashes::without_a_standby,
+        "one replica recovers from a crash within one TTL and the routing delay of a single pod",
+    )
+    .soak_only(),
+    Case::new(
+        "inject-upgrade-lease",
+        upgrade::on_a_lease,
+        "on a Lease, an upgrade from the last release's output and the way back fail no request",
+    )
+    .soak_only(),
+    Case::new(
+        "inject-upgrade-redis",
+        upgrade::on_redis_nodes,
+        "on Redis nodes, an upgrade from the last release's output and the way back fail no request",
+    )
+    .soak_only(),
     Case::new(
         "inject-node-red",
         adoption::node_red,

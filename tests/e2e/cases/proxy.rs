@@ -1,5 +1,6 @@
 //! The proxy under load: unmodified servers behind the chart's Service, and callers that never retry.
 
+pub mod crash;
 mod grpc;
 pub mod handovers;
 mod ingress_faults;
@@ -98,6 +99,11 @@ pub const CASES: &[Case] = &[
     .in_stage(Stage::Reboot)
     .soak_only(),
     Case::new("proxy-wrap", handovers::wrapped, "no request to a wrapped server fails or overlaps in a handover"),
+    Case::new(
+        "proxy-exit-on-failure",
+        crash::in_mode_label,
+        "a wrapper whose server crashes leaves both Services before it exits, so only requests in flight fail",
+    ),
     Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most two requests"),
     Case::new(
         "proxy-late-successor",

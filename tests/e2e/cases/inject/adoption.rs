@@ -111,8 +111,8 @@ fn hang(shell: &Shell<'_>, process: &str, routes: &Routes, store: &Store) {
     assert_eq!(pod::process(&name(&leader), process), None, "the suspended app still exists");
     store.write(routes.client(), request_id()).expect("the next leader stores a write");
     figure(&shell.release.name, &format!("the app answers again {:.1} s after a hang", seconds_since(began)));
-    let metrics = eventually("the former leader has metrics", LONG, || pod::metrics(&leader));
-    assert!(test_support::value(&metrics, "stepdowns_total", &[("reason", "app-unhealthy")]) > 0.0);
+    let ended = shell.release.wait_for_restart(&name(&leader), pod::restarts(&leader));
+    assert_eq!(ended["exitCode"], 1, "the wrapper exits after a failed check");
 }
 
 fn assert_no_permission_on_pods(shell: &Shell<'_>) {

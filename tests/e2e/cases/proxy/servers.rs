@@ -1,5 +1,6 @@
 //! Images and releases of the servers in tests/programs/apps.
 
+use std::path::Path;
 use std::process::Command;
 use std::sync::Once;
 
@@ -33,7 +34,11 @@ impl Server {
     pub fn release<'a>(self, cluster: &'a Cluster, name: &str, values: &[&str]) -> Release<'a> {
         static IMPORTED: [Once; 2] = [Once::new(), Once::new()];
         let reference = format!("localhost/{}:1", self.name());
-        IMPORTED[self as usize].call_once(|| self.import(cluster, &reference));
+        IMPORTED[self as usize].call_once(|| {
+            let root = cluster.root().join(format!("{}-image", self.name()));
+            self.install(&root);
+            image(&reference, &root, "/server");
+        });
         let command = match self {
             Self::Go => "app.command={/server}",
             Self::NodeJs => "app.command={/server,/server.mjs}",
@@ -41,22 +46,21 @@ impl Server {
         Release::new(cluster, name, &[&[&format!("app.image={reference}"), command], values].concat())
     }
 
-    fn import(self, cluster: &Cluster, reference: &str) {
-        let (root, sources) =
-            (cluster.root().join(format!("{}-image", self.name())), package().join("tests/programs/apps"));
+    /// Installs the server in a root file system, as `/server`.
+    pub fn install(self, root: &Path) {
+        let sources = package().join("tests/programs/apps");
         match self {
             Self::Go => {
                 let mut go = Command::new("go");
                 go.args(["build", "-o"]).arg(root.join("server")).arg(sources.join("server.go"));
                 must_succeed("go build", go.env("CGO_ENABLED", "0").output().expect("go is there"));
-                copy_libraries_of_releases(&root);
+                copy_libraries_of_releases(root);
             }
             Self::NodeJs => {
-                copy_with_libraries(&which("node"), &root, "server");
+                copy_with_libraries(&which("node"), root, "server");
                 copy(&sources.join("server.mjs"), &root.join("server.mjs"));
             }
         }
-        image(reference, &root, "/server");
     }
 }
 

@@ -52,12 +52,12 @@ pub fn of_a_sidecar(cluster: &Cluster) {
     with_the_chart(cluster, "proxy-upgrade-chart", "redleader", &[REDIS.1], &[]);
 }
 
-/// Upgrades a wrapped app's release and rolls it back. The upgrade adds probes, which the rollback removes again.
+/// Upgrades a wrapped app's release and rolls it back. The upgrade adds a value, which the rollback removes again.
 pub fn of_a_wrapper(cluster: &Cluster, (backend, value): Backend) {
-    let probes = ["app.livenessProbe.httpGet.port=app", "app.readinessProbe.tcpSocket.port=app"];
+    let probes = "app.livenessProbe.httpGet.port=app,app.readinessProbe.tcpSocket.port=app";
     // The init container copies the release's unoptimised binary to this cluster's tmpfs, which counts as its memory.
-    let values = [value, "wrap.enabled=true", "resources.limits.memory=64Mi"];
-    with_the_chart(cluster, &format!("proxy-upgrade-wrap-{backend}"), "app", &values, &probes);
+    let values = [value, probes, "wrap.enabled=true", "resources.limits.memory=64Mi"];
+    with_the_chart(cluster, &format!("proxy-upgrade-wrap-{backend}"), "app", &values, &["wrap.exitOnFailure=true"]);
 }
 
 /// Replaces the chart and the image together. Bundled Redis nodes restart during each rollout.
