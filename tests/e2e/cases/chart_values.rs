@@ -64,7 +64,7 @@ fn common_values_reach_every_object(cluster: &Cluster) {
         "global": {"imageRegistry": "mirror.example/all"},
         "commonLabels": {"team": "1"}, "commonAnnotations": {"example.com/cost": "true"},
         "podSpec": {"schedulerName": "default-scheduler", "dnsPolicy": "Default"},
-        "errands": {"podLabels": {"hook": "yes"}}, "nodes": {"podLabels": {"node": "yes"}, "priorityClassName": ""},
+        "errands": {"podLabels": {"errand": "yes"}}, "nodes": {"podLabels": {"node": "yes"}, "priorityClassName": ""},
         "app": {"image": "example/app:1", "port": 8080, "serviceAccountToken": true,
             "ports": [{"name": "grpc", "port": 9090, "servicePort": 90}]},
         "extraContainers": [{"name": "more", "image": "mirror.example/all/more:1", "securityContext":
