@@ -98,6 +98,7 @@ pub fn without_a_standby(cluster: &Cluster) {
         let [plain, injected] = [0, 1].map(|side| {
             let served = all_callers[side].first_success_after(crashes[side].dead);
             crashes[side].assert_restarted(&releases[side]);
+            report_back_off(&shells[side]);
             Duration::from_millis(served - crashes[side].dead)
         });
         let what =
@@ -107,4 +108,12 @@ pub fn without_a_standby(cluster: &Cluster) {
     }
     shells.iter().for_each(|shell| drop(shell.run("kubectl delete deployment --all --wait=false")));
     assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+/// Records the kubelet's share of the only pod's recovery, which differs between pods with the same restart count.
+fn report_back_off(shell: &Shell<'_>) {
+    let status = &shell.workload().pods()[0]["status"]["containerStatuses"][0];
+    let exited = &status["lastState"]["terminated"]["finishedAt"];
+    let started = &status["state"]["running"]["startedAt"];
+    figure(&shell.release.name, &format!("the container exited at {exited}, and restarted at {started}"));
 }
