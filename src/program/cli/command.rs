@@ -484,6 +484,7 @@ fn hide_flags_that_doctor_ignores(arg: clap::Arg) -> clap::Arg {
         "proxy_max_connections",
         "proxy_drain_timeout",
         "proxy_startup_check",
+        "proxy_forwarded_for",
         "routing_delay",
     ];
     let hide = ignored.contains(&arg.get_id().as_str());
