@@ -19,9 +19,14 @@ struct Ends {
 
 impl Ends {
     fn connect(through: &Pod, listener: &TcpListener) -> Self {
-        let client = open_socket(through);
-        let (app, _) = eventually("the proxy connects to the app", SOON, || listener.accept().ok());
-        app.set_read_timeout(Some(SOON)).unwrap();
+        let mut client = open_socket(through);
+        // The leader may also connect to check its app, so one byte marks the client's connection.
+        client.write_all(b"!").unwrap();
+        let app = eventually("the proxy connects to the app", SOON, || {
+            let (mut app, _) = listener.accept().ok()?;
+            app.set_read_timeout(Some(SOON)).unwrap();
+            (app.read(&mut [0]).unwrap() == 1).then_some(app)
+        });
         app.set_write_timeout(Some(SOON)).unwrap();
         Self { client, app }
     }
