@@ -18,7 +18,7 @@ const MISTAKES: [Mistake; 14] = [
     (|text| user_text::is_quoted(text.trim_end_matches([',', ';'])), "is in quotes"),
     (|text| text.ends_with("\\n"), "ends with a backslash and an n"),
     (user_text::has_comment, "includes what looks like a comment"),
-    (is_variable, "is an unexpanded variable"),
+    (user_text::is_placeholder, "is an unexpanded variable"),
     (|text| text.contains("://") || text.starts_with('/') && text[1..].contains('/'), "looks like a URL or a path"),
     (is_setting, "includes what looks like the name of a setting"),
     (has_user_prefix, "looks like USER:PASSWORD, but user name and password are separate settings"),
@@ -36,22 +36,12 @@ fn is_hidden(ch: char) -> bool {
     !matches!(ch, ' ' | '\t') && (ch.is_control() || user_text::is_space_or_invisible(ch))
 }
 
-/// Detects a placeholder that Kubernetes, a shell or a template has not expanded.
-fn is_variable(text: &str) -> bool {
-    let is_between = |(open, close)| text.starts_with(open) && text.ends_with(close);
-    [("$(", ")"), ("${", "}"), ("{{", "}}"), ("<", ">")].into_iter().any(is_between)
-        || text.strip_prefix('$').is_some_and(is_variable_name)
-}
-
-fn is_variable_name(name: &str) -> bool {
-    name.len() > 1 && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_')
-}
-
 /// Detects a whole line from an env file, YAML, JSON or redis.conf.
 fn is_setting(text: &str) -> bool {
     text.trim_end_matches('=').split_once(['=', ':', ' ']).is_some_and(|(name, _)| {
         let lower = name.to_ascii_lowercase();
-        is_variable_name(name) || ["pass", "auth", "secret", "export"].iter().any(|word| lower.contains(word))
+        user_text::is_variable_name(name)
+            || ["pass", "auth", "secret", "export"].iter().any(|word| lower.contains(word))
     })
 }
 

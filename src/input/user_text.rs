@@ -55,6 +55,18 @@ pub fn has_variable(text: &str) -> bool {
     text.split('$').skip(1).any(|rest| rest.starts_with(begins_name))
 }
 
+/// Detects a placeholder that Kubernetes, a shell or a template has not expanded.
+pub(crate) fn is_placeholder(text: &str) -> bool {
+    let is_between = |(open, close)| text.starts_with(open) && text.ends_with(close);
+    [("$(", ")"), ("${", "}"), ("{{", "}}"), ("<", ">")].into_iter().any(is_between)
+        || text.strip_prefix('$').is_some_and(is_variable_name)
+}
+
+/// Returns true for a name in the style of an environment variable.
+pub(super) fn is_variable_name(name: &str) -> bool {
+    name.len() > 1 && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_')
+}
+
 /// Strips a prefix, ignoring ASCII case.
 #[must_use]
 pub fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {

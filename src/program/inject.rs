@@ -12,6 +12,7 @@ mod budget;
 mod client_address;
 mod command;
 mod controller;
+mod decode;
 mod edit;
 mod environment;
 mod free_ports;
@@ -21,6 +22,7 @@ mod original;
 mod other_containers;
 mod other_workloads;
 mod outages;
+mod placeholders;
 mod placement;
 mod pod;
 mod pod_name;
@@ -48,11 +50,12 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use serde_json::{Value, json};
 
+use self::edit::Changes;
 use self::environment::Environment;
 use self::object::Object;
 use self::ports::Ports;
 use self::report::Report;
-use self::stream::{Changes, Stream};
+use self::stream::Stream;
 use self::workload::Workload;
 use self::wrapper::Wrapper;
 use crate::program::config::InjectConfig;
@@ -81,7 +84,9 @@ pub fn inject(input: &str, config: &InjectConfig) -> Result<Injected, Vec<String
     let objects: Vec<Object<'_>> = objects.collect::<Result<_, _>>().map_err(|problem| vec![problem])?;
     let workload = Workload::choose(&objects, config).map_err(|problem| vec![problem])?;
     let mut report = Report::default();
-    match changes(&workload, config, &mut report) {
+    let changes = changes(&workload, config, &mut report);
+    placeholders::check(&workload, &mut report);
+    match changes {
         Some(changes) if report.problems.is_empty() => {
             Ok(Injected { manifests: stream.write(&changes), summary: report.summary() })
         }

@@ -137,3 +137,39 @@ fn nulls_numeric_quantities_and_placeholders_in_other_objects_are_accepted() {
     assert_eq!(output.container()["args"], json!(["/bin/wiki", "--data", ""]));
     output.says("1000m of CPU");
 }
+
+#[test]
+fn a_placeholder_for_a_number_or_a_boolean_passes_through_and_is_named() {
+    let context = json!({"runAsUser": "${UID}", "supplementalGroups": ["$GROUP", 7, "<path:groups#b>"]});
+    let app = App::new().with_pod(json!({"securityContext": context, "hostNetwork": "{{ host }}"}));
+    let app = app.patch("Deployment", json!({"spec": {"revisionHistoryLimit": "${HISTORY:=3}"}}));
+    let output = app.patch("Service", json!({"spec": {"ports": {"0": {"port": "${PORT}"}}}})).inject(&[]);
+    for field in ["runAsUser", "supplementalGroups"] {
+        assert_eq!(output.pod()["securityContext"][field], context[field]);
+    }
+    assert_eq!(output.pod()["hostNetwork"], "{{ host }}");
+    assert_eq!(output.added("Deployment")["spec"]["revisionHistoryLimit"], "${HISTORY:=3}");
+    for words in ["hostNetwork of Deployment wiki", "supplementalGroups[2] of", "spec.ports[0].port of Service wiki"] {
+        output.says(words);
+    }
+    output.says("port 8080 has the proxy port");
+}
+
+#[test]
+fn a_placeholder_for_a_value_that_inject_needs_is_rejected() {
+    let service = |port| App::new().patch("Service", json!({"spec": {"ports": {"0": port}}}));
+    let many = json!({"securityContext": {"supplementalGroups": vec!["${X}"; 101]}});
+    for (app, field) in [
+        (App::new().patch("Deployment", json!({"spec": {"replicas": "${X}"}})), "spec.replicas"),
+        (App::new().with_pod(json!({"terminationGracePeriodSeconds": "${X}"})), "terminationGracePeriodSeconds"),
+        (App::new().with_container(json!({"livenessProbe": {"periodSeconds": "${X}"}})), "livenessProbe.period"),
+        (App::new().with_container(json!({"ports": {"0": {"containerPort": "${X}"}}})), "Service wiki: spec.ports[0]"),
+        (service(json!({"targetPort": "${X}"})), "Service wiki: spec.ports[0]"),
+        (service(json!({"port": "${X}", "targetPort": null})), "Service wiki: spec.ports[0]"),
+        (App::new().with_pod(many), "more than 100"),
+    ] {
+        app.is_rejected(&[], &[field, "placeholder", "replace"]);
+    }
+    // A check that saw no volumes would miss their claims.
+    App::new().with_pod(json!({"volumes": "${X}"})).is_rejected(&[], &["volumes must be a list"]);
+}

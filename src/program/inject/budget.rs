@@ -4,12 +4,11 @@ use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec}
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Value, json};
 
-use super::edit::changed;
+use super::edit::{Changes, changed};
 use super::object::{Labels, Typed, selects};
 use super::other_workloads::OtherWorkload;
 use super::report::Report;
 use super::storage::Reach;
-use super::stream::Changes;
 use super::workload::Workload;
 
 /// Adapts the existing budgets, or returns a new one if there is none, because two make every eviction fail.

@@ -4,7 +4,6 @@ use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use serde_json::{Value, json};
 
 use super::object::{annotation, annotations, text};
-use super::original::Spec;
 use super::report::Report;
 use super::workload::Workload;
 use super::wrapper::VOLUME;
@@ -60,15 +59,8 @@ pub(super) fn controller(
     spec["replicas"] = replicas.into();
     spec["selector"] = json!(selector);
     spec["template"] = template;
-    let (min_ready, history) = match &workload.spec {
-        Spec::Deployment(original) => (original.min_ready_seconds, original.revision_history_limit),
-        Spec::StatefulSet(original) => (original.min_ready_seconds, original.revision_history_limit),
-    };
-    for (field, value) in [("minReadySeconds", min_ready), ("revisionHistoryLimit", history)] {
-        if let Some(value) = value {
-            spec[field] = value.into();
-        }
-    }
+    copy_field(workload, "minReadySeconds", spec);
+    copy_field(workload, "revisionHistoryLimit", spec);
 
     let name = &workload.new_name;
     report.note(format!(
@@ -86,12 +78,16 @@ fn deployment(workload: &Workload<'_>) -> Value {
     // All new pods start before an old one stops, so a rollout needs few handovers without a deletion cost.
     deployment["spec"]["strategy"] =
         json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "100%", "maxUnavailable": 0}});
-    if let Spec::Deployment(original) = &workload.spec
-        && let Some(seconds) = original.progress_deadline_seconds
-    {
-        deployment["spec"]["progressDeadlineSeconds"] = seconds.into();
-    }
+    copy_field(workload, "progressDeadlineSeconds", &mut deployment["spec"]);
     deployment
+}
+
+/// Copies a field of the original's spec as it was given, because it may be a placeholder.
+fn copy_field(workload: &Workload<'_>, field: &str, spec: &mut Value) {
+    let original = &workload.object.raw["spec"][field];
+    if !original.is_null() {
+        spec[field] = original.clone();
+    }
 }
 
 fn stateful_set(workload: &Workload<'_>, report: &mut Report) -> Value {

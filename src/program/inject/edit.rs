@@ -1,9 +1,13 @@
 //! Changes to untyped objects. Only writing uses them, so that the fields that this version does not know survive.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use super::object::Object;
-use super::stream::Changes;
+
+/// The objects that replace the object at each position.
+pub(super) type Changes = BTreeMap<usize, Vec<Value>>;
 
 /// Returns the copy of an object that replaces it in the output.
 pub(super) fn changed<'a>(changes: &'a mut Changes, object: &Object<'_>) -> &'a mut Value {

@@ -4,13 +4,12 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicyEgressRule, NetworkPolicySpec};
 use serde_json::{Value, json};
 
-use super::edit::{changed, push};
+use super::edit::{Changes, changed, push};
 use super::object::{has, items};
 use super::original::LABEL;
 use super::policies::{Policy, Rule, applies};
 use super::ports::{Ports, Proxied};
 use super::report::{Report, list};
-use super::stream::Changes;
 use super::workload::Workload;
 
 /// The values of `app.kubernetes.io/name` on the pods that the Prometheus operator runs.

@@ -1,12 +1,15 @@
 //! An object of the input, and its conversion to the API's types, through which all checks read it.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::Resource;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use kube::core::{Selector, SelectorExt as _};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+
+use super::decode::{decode, without_nulls};
 
 /// The labels of an object, or the selector of a Service.
 pub(super) type Labels = BTreeMap<String, String>;
@@ -21,6 +24,8 @@ pub(super) struct Object<'a> {
     pub(super) group: &'a str,
     pub(super) kind: &'a str,
     pub(super) metadata: ObjectMeta,
+    /// The paths of the placeholders for numbers and booleans, in the parts that have been read so far.
+    placeholders: RefCell<BTreeSet<String>>,
 }
 
 /// An object with its typed `spec`.
@@ -33,15 +38,16 @@ impl<'a> Object<'a> {
     /// Reads the type and the metadata.
     pub(super) fn new(position: usize, raw: &'a Value) -> Result<Self, String> {
         let (group, kind) = type_of(raw);
-        let metadata = decode(without_nulls(&raw["metadata"]), "metadata.").map_err(|problem| {
+        let mut placeholders = BTreeSet::new();
+        let metadata = decode(without_nulls(&raw["metadata"]), "metadata.", &mut placeholders).map_err(|problem| {
             format!("{kind} {}: {problem}", raw["metadata"]["name"].as_str().unwrap_or("without a name"))
         })?;
-        Ok(Self { position, raw, group, kind, metadata })
+        Ok(Self { position, raw, group, kind, metadata, placeholders: placeholders.into() })
     }
 
     /// Reads the `spec`. The error names the field whose type is wrong.
     pub(super) fn spec<T: DeserializeOwned>(&self) -> Result<T, String> {
-        decode(without_nulls(&self.raw["spec"]), "spec.")
+        decode(without_nulls(&self.raw["spec"]), "spec.", &mut self.placeholders.borrow_mut())
     }
 
     /// Reads an object that has no `spec`. Its kind is not checked, so a Role's type also reads a ClusterRole.
@@ -50,7 +56,12 @@ impl<'a> Object<'a> {
         if let Some(fields) = fields.as_object_mut() {
             fields.retain(|field, _| field != "apiVersion" && field != "kind");
         }
-        decode(fields, "")
+        decode(fields, "", &mut self.placeholders.borrow_mut())
+    }
+
+    /// Returns the paths of the fields that were read as not set, because they are placeholders.
+    pub(super) fn placeholders(&self) -> BTreeSet<String> {
+        self.placeholders.borrow().clone()
     }
 
     pub(super) fn name(&self) -> &str {
@@ -78,44 +89,6 @@ pub(super) fn type_of(raw: &Value) -> (&str, &str) {
     let api_version = raw["apiVersion"].as_str().unwrap_or_default();
     let group = api_version.rsplit_once('/').map_or("", |(group, _)| group);
     (group, raw["kind"].as_str().unwrap_or_default())
-}
-
-fn decode<T: DeserializeOwned>(value: Value, prefix: &str) -> Result<T, String> {
-    let value = if value.is_null() { Value::Object(serde_json::Map::new()) } else { value };
-    serde_path_to_error::deserialize(value).map_err(|err| describe(&err, prefix))
-}
-
-/// Names the field and the type that it needs. The parser's own text would quote the value, which may be a secret.
-fn describe(err: &serde_path_to_error::Error<serde_json::Error>, prefix: &str) -> String {
-    let path = format!("{prefix}{}", err.path());
-    let message = err.inner().to_string();
-    let remedy = match message.rsplit_once(", expected ").map(|(_, expected)| expected) {
-        Some("a sequence") => "must be a list, with items that begin with `- `",
-        Some("a string") => "must be text: put it in quotes",
-        Some("a boolean") => "must be true or false, without quotes",
-        Some("i32" | "i64" | "a 32-bit integer") => "must be a whole number in the API's range, without quotes",
-        Some("IntOrString" | "Quantity") => "must be a whole number or text",
-        Some("Time") | None => "has a value that the API server rejects: correct it",
-        Some(_) => "must be a map, with lines of the form KEY: VALUE",
-    };
-    format!("{} {remedy}", path.trim_end_matches('.'))
-}
-
-/// Copies a value as the API server reads it. Charts leave out a field by setting it to null, and an item that is
-/// null is an empty one.
-fn without_nulls(value: &Value) -> Value {
-    match value {
-        Value::Object(fields) => {
-            let set = fields.iter().filter(|(_, value)| !value.is_null());
-            set.map(|(key, value)| (key.clone(), without_nulls(value))).collect()
-        }
-        Value::Array(items) => {
-            let has_texts = items.iter().any(Value::is_string);
-            let empty = if has_texts { Value::from("") } else { Value::Object(serde_json::Map::new()) };
-            items.iter().map(|item| if item.is_null() { empty.clone() } else { without_nulls(item) }).collect()
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.clone(),
-    }
 }
 
 /// Returns true if any key, text or number inside a value is accepted. Numbers are passed as text.

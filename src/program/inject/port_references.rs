@@ -7,13 +7,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
 
 use super::controller::is_bookkeeping;
-use super::edit::changed;
+use super::edit::{Changes, changed};
 use super::object::{Labels, Object, annotation, annotations, items, mentions, selects};
 use super::pod::declaration;
 use super::policies::{RulePorts, applies, selects_new_pods};
 use super::ports::{Ports, Proxied};
 use super::report::{Report, list};
-use super::stream::Changes;
 use super::workload::Workload;
 
 /// The annotation with the pod's port that Prometheus scrapes, on a pod or on its Service.

@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{Container, ContainerPort, HTTPGetAction, TCPSoc
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Value, json};
 
-use super::edit::{changed, push};
+use super::edit::{Changes, changed, push};
 use super::free_ports::FreePorts;
 use super::object::{Object, items, service_selects, text};
 use super::other_workloads::OtherWorkload;
@@ -18,7 +18,6 @@ use super::policies::Rule;
 use super::protocol::ProtocolHints;
 use super::report::{Report, list};
 use super::services::{Exposure, target};
-use super::stream::Changes;
 use super::workload::Workload;
 use crate::program::proxy::Protocol;
 

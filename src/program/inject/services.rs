@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::{ServicePort, ServiceSpec};
+use k8s_openapi::api::core::v1::{PodSpec, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::object::{Typed, items, service_selects, text};
 use super::placement::POD_NAME_LABEL;
-use super::pod::{is_tcp, pod_port};
+use super::pod::{all_containers, is_tcp, pod_port};
 use super::report::{Report, named};
 use super::workload::Workload;
+use crate::input::user_text::is_placeholder;
 
 pub(super) type Service<'a> = Typed<'a, ServiceSpec>;
 
@@ -59,6 +60,9 @@ pub(super) fn exposures<'a>(
                 report.reject(object, format!("{problem}, and the proxy carries only TCP: remove the port"));
             } else if let Some(number) = pod_port(&target(entry), &workload.pod) {
                 exposures.push(Exposure { service, entry, position, number });
+            } else if is_unknown(&target(entry), &workload.pod) {
+                let problem = format!("spec.ports[{position}] leads to a port whose number is missing");
+                report.reject(object, format!("{problem} or a placeholder: replace it first with the number"));
             } else {
                 let problem = format!("no container has the targetPort of port {} of {}", entry.port, object.title());
                 report.mention(format!("{problem}, so it stays without endpoints"));
@@ -75,6 +79,17 @@ pub(super) fn target(entry: &ServicePort) -> IntOrString {
         None | Some(IntOrString::Int(0)) => IntOrString::Int(entry.port),
         Some(IntOrString::String(name)) if name.is_empty() => IntOrString::Int(entry.port),
         Some(given) => given.clone(),
+    }
+}
+
+/// Returns true for a target whose number is a placeholder. Once replaced, it would bypass the proxy.
+fn is_unknown(target: &IntOrString, pod: &PodSpec) -> bool {
+    match target {
+        IntOrString::Int(number) => *number == 0,
+        IntOrString::String(name) => {
+            let mut declared = all_containers(pod).flat_map(|container| items(&container.ports));
+            is_placeholder(name) || declared.any(|port| text(&port.name) == name && port.container_port == 0)
+        }
     }
 }
 

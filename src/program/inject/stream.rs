@@ -1,10 +1,10 @@
 //! Splits the input into documents and objects as kubectl does, and writes it again with changes.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use serde_json::Value;
 
+use super::edit::{Changes, remove};
 use super::object::type_of;
 use super::yaml::{self, CopyBudget};
 
@@ -24,9 +24,6 @@ struct Document<'a> {
     /// The positions of its objects in [`Stream::objects`].
     objects: Range<usize>,
 }
-
-/// The objects that replace the object at each position.
-pub(super) type Changes = BTreeMap<usize, Vec<Value>>;
 
 impl<'a> Stream<'a> {
     /// Parses YAML documents, or a sequence of JSON objects.
@@ -86,8 +83,8 @@ impl<'a> Stream<'a> {
 /// With a stale version, the API server would reject one object and accept the others.
 fn without_resource_version(object: &Value) -> Value {
     let mut object = object.clone();
-    if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.remove("resourceVersion");
+    if let Some(metadata) = object.get_mut("metadata") {
+        remove(metadata, "resourceVersion");
     }
     object
 }

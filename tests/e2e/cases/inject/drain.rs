@@ -1,7 +1,7 @@
 //! The drain of replicas that share a Kubernetes node, under the PodDisruptionBudget that Bitnami's charts have.
 
 use super::shell::commands;
-use super::subject::{Cordon, Storage, Subject, drain, in_parallel};
+use super::subject::{Cordon, SURVIVOR, Storage, Subject, drain, in_parallel};
 use crate::cases::events::LOST;
 use crate::cluster::{Cluster, seconds_since};
 use crate::release::{LONG, Release};
@@ -31,7 +31,7 @@ pub fn under_a_budget(cluster: &Cluster) {
     deployment.shell.run(&delete_pending.replace("my-app-ha", "drain-deployment-ha"));
     in_parallel(&subjects, |subject| {
         // The scheduler's delay of five minutes would exceed this wait.
-        eventually("both replicas have moved", LONG, || (subject.pods_on("node1").len() == 2).then_some(()));
+        eventually("both replicas have moved", LONG, || (subject.pods_on(SURVIVOR).len() == 2).then_some(()));
         subject.settle(1);
         figure(subject.name(), &format!("the app answers again after {:.1} s", seconds_since(began)));
         subject.remove();

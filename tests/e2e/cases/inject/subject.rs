@@ -15,7 +15,7 @@ use crate::pooled_client::Client;
 use crate::release::{LONG, Release};
 use test_support::wait::{eventually, let_time_pass};
 
-const SURVIVOR: &str = "node1";
+pub const SURVIVOR: &str = "node1";
 /// The taint with which an administrator fences a lost Kubernetes node.
 pub const FENCE: &str = "node.kubernetes.io/out-of-service";
 /// Longer than the six minutes after which Kubernetes replaces a pod on a lost node.
