@@ -1,4 +1,4 @@
-//! An object of the input, and its conversion to the API's types, through which all checks read it.
+//! An object of the input, which all checks read as one of the API's types.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
