@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::case::{Case, Stage, not_run, reduced_in_ci};
+use crate::case::{Case, Stage, not_run};
 use crate::cluster::{Cluster, HOST, IMAGE, must_succeed, package, script};
 use crate::pod::condition;
 use crate::release::{LONG, Release, dry_run};
 use test_support::figures::figure;
 use test_support::wait::{eventually, let_time_pass};
-use test_support::{Scale, selection};
 
 /// The image size limit, in bytes.
 const MAX_SIZE: u64 = 15_000_000;
@@ -51,9 +50,7 @@ spec:
 fn runs_restricted(cluster: &Cluster) {
     let size = std::fs::metadata(cluster.root().join("redleader.tar")).expect("the archive is there").len();
     figure("image", &format!("{size} bytes as an archive"));
-    // CI's image is larger, because it is built without link-time optimisation.
-    reduced_in_ci("the image's size limit");
-    assert!(selection() == Scale::Ci || size <= MAX_SIZE, "{size} bytes, more than {MAX_SIZE}");
+    assert!(size <= MAX_SIZE, "{size} bytes, more than {MAX_SIZE}");
     cluster.namespace("k8");
     let pod = POD.replace("IMAGE", IMAGE).replace("HOST", HOST);
     let unrestricted = pod.replace("readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}", "");
