@@ -156,6 +156,15 @@ fn a_placeholder_for_a_number_or_a_boolean_passes_through_and_is_named() {
 }
 
 #[test]
+fn a_placeholder_passes_through_in_a_port_that_no_service_leads_to() {
+    let port = json!({"name": "debug", "containerPort": "${DEBUG_PORT}"});
+    let output = App::new().with_container(json!({"ports": {"1": port}})).inject(&[]);
+    assert!(output.container()["ports"].as_array().unwrap().contains(&port));
+    output.says("ports[1].containerPort of Deployment wiki");
+    output.says("port 8080 has the proxy port");
+}
+
+#[test]
 fn a_placeholder_for_a_value_that_inject_needs_is_rejected() {
     let service = |port| App::new().patch("Service", json!({"spec": {"ports": {"0": port}}}));
     let many = json!({"securityContext": {"supplementalGroups": vec!["${X}"; 101]}});
