@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use test_support::witness::exists;
 use test_support::{
-    Checker, HttpConnection, Process, Replica, SOON, Servers, Timers, assert_safe, boot_ms, eventually, figure,
-    stays_true, with_timers_from,
+    Checker, HttpConnection, Process, Replica, SOON, Servers, TempDir, Timers, assert_safe, boot_ms, eventually,
+    figure, stays_true, with_timers_from,
 };
 
 const BLOCKED: &str = "the main thread is blocked";
@@ -27,11 +27,16 @@ fn start_pair(timers: Timers, nodes: &Servers) -> [Replica; 2] {
 
 /// Delays the next wait of the main thread. Without `-f`, strace leaves the other threads alone.
 fn block_main_thread(replica: &Replica, milliseconds: u64) -> Process {
+    let directory = TempDir::new();
+    let trace = directory.write("trace", "");
     let mut command = Command::new("strace");
     let inject = format!("inject=/^epoll_p?wait:delay_enter={milliseconds}ms:when=1");
-    command.args(["-o", "/dev/null", "-e", "trace=/^epoll_p?wait", "-e", &inject, "-p", &replica.pid().to_string()]);
+    command.arg("-o").arg(&trace);
+    command.args(["-e", "trace=/^epoll_p?wait", "-e", &inject, "-p", &replica.pid().to_string()]);
     let tracer = Process::start("strace", command);
-    eventually("strace has attached", SOON, || tracer.stderr().into_iter().find(|line| line.text.contains("attached")));
+    // After strace has attached, the thread still works until its next wait, which strace logs as it delays it.
+    let is_waiting = || std::fs::read_to_string(&trace).unwrap().contains("epoll_");
+    eventually("strace delays the main thread", SOON, || is_waiting().then_some(()));
     tracer
 }
 
