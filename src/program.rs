@@ -1,6 +1,7 @@
 //! The modules of the `redleader` binary. They use the library, and the library never uses them.
 
 pub mod app_health;
+mod auto_handover;
 pub mod cli;
 pub mod commands;
 pub mod config;

@@ -13,6 +13,7 @@ commonAnnotations: {}
 image: {repository: redleader, tag: "", digest: "", pullPolicy: ""}
 # Your chart defines the container. Only the ports, the resources, and the presence of an image and a command are used.
 # `redleader.appProbes` also reads `startupProbe`, `readinessProbe`, `livenessProbe` and `lifecycle`.
+# In mode `readiness`, the sidecar runs the first two as well.
 # With `wrap.enabled`, `redleader.env` reads the probes instead, and `env` for `$(NAME)` in their commands.
 app: {image: "", command: [], port: null, ports: [], resources: {}, serviceAccountToken: false}
 # The proxy requires mode `label`, and the templates that README.md lists for it.
@@ -58,6 +59,7 @@ rbac: {create: true, rules: []}
 serviceAccount: {create: true, name: "", annotations: {}}
 pdb: {enabled: null}
 allReplicasStopped: false
+rolloutHandover: false
 strategy: null
 listen: :9797
 logLevel: info

@@ -72,7 +72,7 @@ replicas: 3
 # Let an autoscaler manage the replica count, like `replicas: null`. An upgrade keeps the current count.
 autoscaled: false
 # The routing mode: `label` (the Service selects the leader's label), `readiness` (standbys are not Ready) or `gate` (a
-# pod readiness gate). docs/guides/helm-chart.md compares them. Defaults to `label`; an existing release keeps its mode.
+# pod readiness gate). docs/guides/modes.md compares them. Defaults to `label`; an existing release keeps its mode.
 mode: ""
 
 ## Proxy
@@ -275,7 +275,7 @@ nodes:
 ## App health and leader priority
 
 appReady:
-  # Prefer replicas whose app is running, based on its first port and the pod's status. In mode `label`, a rollout also
+  # Prefer replicas whose app is running, based on its first port and its probes. In mode `label`, a rollout also
   # waits for the app. Disable this if the app opens its port only while it leads.
   detect: true
   # Campaign only while the app is healthy: `http://127.0.0.1:PORT/PATH`, `file:PATH`, or with `wrap.enabled`
@@ -342,8 +342,11 @@ priorityClassName: ""
 
 ## Rollouts and termination
 
+# In modes `readiness` and `gate`, keep the old leader during a rollout until a new pod's app is ready, and then hand
+# over. Recommended in those modes, and ignored in mode `label`. docs/guides/modes.md has its requirements and limits.
+rolloutHandover: false
 # The Deployment's update strategy. In mode `label`, the Kubernetes default applies. If only the leader is Ready, the
-# default replaces all pods at once, because other strategies deadlock.
+# default replaces all pods at once, because other strategies deadlock without `rolloutHandover`.
 strategy: null
 # Number of old ReplicaSets that Kubernetes keeps. Defaults to 10.
 revisionHistoryLimit: null

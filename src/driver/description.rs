@@ -1,7 +1,7 @@
 //! Describes an election's replica for `redleader replicas` and `resign --to`.
 
 use super::watch::Watch;
-use crate::backend::redis::replica_info::{Describe, ReplicaInfo};
+use crate::backend::redis::replica_info::{Describe, ReplicaInfo, priority_name};
 use crate::clock::{Moment, millis};
 use redleader_core::leadership::{Leadership, NoLeader, StandBack, State};
 use redleader_core::name::Identity;
@@ -12,6 +12,7 @@ pub(super) struct Description {
     pub(super) identity: Identity,
     pub(super) rank: u8,
     pub(super) zone: Option<Box<str>>,
+    pub(super) revision: Option<Box<str>>,
     pub(super) started: Moment,
     pub(super) watch: Watch,
 }
@@ -24,22 +25,20 @@ impl Describe for Description {
             Some(_) => State::SteppingDown,
             None => State::Standby,
         };
+        let not_campaigning = self.watch.not_campaigning(&leadership, now);
         ReplicaInfo {
             identity: self.identity.to_string(),
             role: role.as_str().to_owned(),
-            priority: priority(self.rank),
+            priority: priority_name(self.rank),
             zone: self.zone.as_deref().map(str::to_owned),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             uptime_ms: millis(now.since(self.started)),
-            not_campaigning: self.watch.not_campaigning(&leadership, now),
+            ready: not_campaigning.is_none() && self.watch.is_app_ready(),
+            revision: self.revision.as_deref().map(str::to_owned),
+            not_campaigning,
             app_fault: self.watch.app_fault(),
         }
     }
-}
-
-/// Names a rank. Only a list of three or more preferred zones produces ranks below `low`.
-fn priority(rank: u8) -> String {
-    ["high", "medium", "low"].get(usize::from(rank)).map_or_else(|| format!("low-{}", rank - 2), ToString::to_string)
 }
 
 impl Watch {

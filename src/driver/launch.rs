@@ -117,8 +117,14 @@ impl Election {
             campaign_notify_at: None,
         });
         let requests = Requests::new(handle.requests.clone(), &driver.id);
-        let description =
-            Box::new(Description { identity, rank, zone: None, started: clock::now(), watch: watch.clone() });
+        let description = Box::new(Description {
+            identity,
+            rank,
+            zone: None,
+            revision: None,
+            started: clock::now(),
+            watch: watch.clone(),
+        });
         let new = NewElection { driver, description, scripts, nodes, handle: handle.clone() };
         (Self { new, handle, tick }, watch, requests)
     }
@@ -140,6 +146,11 @@ impl Election {
     /// Sets the zone that the replica reports to `redleader replicas`.
     pub fn set_zone(&mut self, zone: Option<&str>) {
         self.new.description.zone = zone.map(Box::from);
+    }
+
+    /// Sets the revision that the replica reports to the leader and to `redleader replicas`.
+    pub fn set_revision(&mut self, revision: Option<&str>) {
+        self.new.description.revision = revision.map(Box::from);
     }
 
     /// Drains the replica before its first lock check, so that it does not campaign.

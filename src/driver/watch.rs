@@ -127,6 +127,8 @@ struct Latest<V: ?Sized> {
     last_error: Option<Box<(String, Moment)>>,
     /// The reason why the app does not serve.
     app_fault: Option<Box<AppFault>>,
+    /// True if the app could serve at once after a handover to this replica.
+    is_app_ready: bool,
     /// The source of the longest promise. Before the first, only a recovered lock has one.
     promised_by: Source,
     view: V,
@@ -180,6 +182,7 @@ pub fn channel<V: View + 'static>(view: V) -> (Publisher<V>, Watch) {
             shown: None,
             last_error: None,
             app_fault: None,
+            is_app_ready: false,
             promised_by: Source::DeadProcess,
             view,
         }),
@@ -279,6 +282,17 @@ impl Watch {
     #[cfg(feature = "program")]
     pub(crate) fn set_app_fault(&self, fault: Option<AppFault>) {
         self.shared.latest().app_fault = fault.map(Box::new);
+    }
+
+    /// Returns true if the app could serve at once after a handover to this replica.
+    pub(super) fn is_app_ready(&self) -> bool {
+        self.shared.latest().is_app_ready
+    }
+
+    /// Sets the readiness that the list of replicas shows. It has no effect on this replica's election.
+    #[cfg(feature = "program")]
+    pub(crate) fn set_app_ready(&self, is_ready: bool) {
+        self.shared.latest().is_app_ready = is_ready;
     }
 
     /// Returns this replica's leadership if its work may run now. A leadership that was withheld once is never returned

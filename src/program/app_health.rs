@@ -13,6 +13,8 @@ mod schedule;
 mod proxied_ports;
 mod detect;
 mod presence;
+mod container_probes;
+pub(crate) mod readiness;
 mod sockets;
 mod settings;
 mod check;
@@ -38,7 +40,7 @@ pub use failure::Failure;
 use machine::Observation;
 pub use monitor::{AppMonitor, FailedApp};
 pub use probe::{ParsedProbe, Probe, ProbeError};
-pub use settings::{AppReady, CHECK_OF_COMMAND, WatchedApp};
+pub use settings::{AppReady, CHECK_OF_COMMAND, ContainerProbes, WatchedApp};
 
 /// Starts all checks that are configured. Must be called inside a tokio runtime.
 pub fn start(monitor: &Arc<AppMonitor>, app: &WatchedApp, ready: Option<&AppReady>) {

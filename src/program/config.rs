@@ -11,6 +11,7 @@ mod nodes;
 mod lease;
 mod endpoints;
 mod app;
+mod sidecar;
 mod checks;
 mod priority;
 mod proxy;

@@ -114,11 +114,12 @@ impl Publishing {
             publishers.spawn(event::publish(replica.clone(), context.clone(), metrics_of(Target::Event)));
         }
         let mut others = JoinSet::new();
-        if settings.label || settings.condition || settings.deletion_cost {
+        let watches_pod = settings.label || settings.condition || settings.deletion_cost;
+        if watches_pod {
             others.spawn(pod::watch(Arc::clone(&api), settings.pod.clone(), pods));
         }
         others.spawn(rbac::report(api, settings.clone()));
-        Ok(Self { publishers, others, own_pod: OwnPod { latest: Some(context.own_pod), routing } })
+        Ok(Self { publishers, others, own_pod: OwnPod { latest: watches_pod.then_some(context.own_pod), routing } })
     }
 
     /// Returns the state for `/routez`, or `None` if no label is published.

@@ -6,6 +6,7 @@
 
 mod compatibility;
 mod examples;
+mod handover;
 mod monitoring;
 mod probes;
 mod services;

@@ -16,7 +16,7 @@ const FORWARDED_FOR: &str = "REDLEADER_PROXY_FORWARDED_FOR";
 const STARTUP: &str = "REDLEADER_PROXY_STARTUP_CHECK";
 
 /// Returns the manifest and notes of a wrapped app with these further values, or Helm's error.
-fn render(chart: &str, more: &[&Value]) -> Result<String, String> {
+pub(crate) fn render(chart: &str, more: &[&Value]) -> Result<String, String> {
     let app = json!({"image": "a", "command": ["/a"], "port": 8080, "ports": [{"name": "db", "port": 5432}]});
     let base = json!({"mode": "label", "redis": {"addresses": ["a"]}, "wrap": {"enabled": true}, "app": app});
     let directory = TempDir::new();
@@ -40,12 +40,12 @@ fn older_image() -> Value {
     json!({"image": {"tag": "0.6.0"}})
 }
 
-fn env(name: &str, value: &str) -> Value {
+pub(crate) fn env(name: &str, value: &str) -> Value {
     json!({"extraEnv": [{"name": name, "value": value}]})
 }
 
 /// Returns the value of an environment variable, parsed if it is JSON, or null if it is not set.
-fn variable(manifest: &str, name: &str) -> Value {
+pub(crate) fn variable(manifest: &str, name: &str) -> Value {
     let Some((_, rest)) = manifest.split_once(&format!("- name: {name}\n")) else { return Value::Null };
     let quoted = rest.lines().next().unwrap().trim().strip_prefix("value: ").unwrap();
     let text: String = serde_json::from_str(quoted).unwrap();

@@ -206,6 +206,21 @@ impl CallLog {
     }
 }
 
+/// Calls an address on new connections during an action, and asserts that no call fails. Returns their number.
+#[track_caller]
+pub fn assert_no_call_fails(what: &str, address: &str, action: impl FnOnce()) -> usize {
+    let address = address.to_owned();
+    let calls = Repeated::start(INTERVAL, move |answered: &mut Vec<bool>| {
+        // A busy host delays a call, and a Service without a Ready pod rejects it at once.
+        answered.push(matches!(get_within(&address, 10 * TIMEOUT, "/"), Some((200, _))));
+    });
+    action();
+    let answered = calls.finish();
+    let failed = answered.iter().filter(|is_answered| !**is_answered).count();
+    assert!(failed == 0 && !answered.is_empty(), "{what}: {failed} of {} calls failed", answered.len());
+    answered.len()
+}
+
 /// Makes one call on a new connection, because a Service balances connections.
 pub fn call(address: &str) -> Option<String> {
     get(address, "/").map(|(_, name)| name).filter(|name| !name.is_empty())

@@ -115,6 +115,15 @@ pub fn sample<T>(left_out: &str, items: impl IntoIterator<Item = T>, is_in_ci: i
     chosen
 }
 
+/// Runs a test with each item at the same time.
+pub fn in_parallel<T: Send>(items: impl IntoIterator<Item = T>, test: impl Fn(T) + Sync) {
+    thread::scope(|scope| {
+        for item in items {
+            scope.spawn(|| test(item));
+        }
+    });
+}
+
 struct NotRun(String);
 
 /// The outcome of a case.

@@ -9,6 +9,7 @@ mod partitions;
 mod dns;
 mod events;
 mod from_last_release;
+mod gated;
 mod sidecar_restarts;
 mod image;
 mod inject;
@@ -49,6 +50,7 @@ use crate::case::Case;
 pub fn all() -> Vec<Case> {
     [
         upgrades::CASES,
+        gated::CASES,
         inject::CASES,
         recipes::CASES,
         proxy::CASES,

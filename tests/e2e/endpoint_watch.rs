@@ -26,20 +26,37 @@ impl EndpointWatch {
 
     /// Returns the duration of each period in which no endpoint had this condition: `ready` or `serving`.
     pub fn periods_without(&self, condition: &str) -> Vec<Duration> {
-        assert!(self.0.ended().is_none(), "the watch has ended");
-        let (mut slices, mut periods, mut since) = (BTreeMap::new(), Vec::new(), None);
-        for line in self.0.stdout() {
-            let event: Value = serde_json::from_str(&line.text).expect("a watch event");
-            let mut endpoints = event["object"]["endpoints"].as_array().into_iter().flatten();
-            let has_one = endpoints.any(|endpoint| endpoint["conditions"][condition] == true);
-            slices.insert(event["object"]["metadata"]["name"].to_string(), has_one && event["type"] != "DELETED");
-            if slices.values().any(|has_one| *has_one) {
-                periods.extend(since.take().map(|since| Duration::from_millis(line.boot_ms - since)));
+        let mut periods = Vec::new();
+        let mut since = None;
+        for (boot_ms, count) in self.counts(condition) {
+            if count > 0 {
+                periods.extend(since.take().map(|since| Duration::from_millis(boot_ms - since)));
             } else {
-                since.get_or_insert(line.boot_ms);
+                since.get_or_insert(boot_ms);
             }
         }
         periods.extend(since.map(|_| Duration::MAX));
         periods
+    }
+
+    /// Returns the largest number of pods that were Ready together, including those that terminate.
+    pub fn most_ready(&self) -> usize {
+        self.counts("serving").into_iter().map(|(_, count)| count).max().unwrap_or_default()
+    }
+
+    /// Returns the time of each change, and the number of endpoints that then had this condition.
+    fn counts(&self, condition: &str) -> Vec<(u64, usize)> {
+        assert!(self.0.ended().is_none(), "the watch has ended");
+        let mut slices = BTreeMap::new();
+        let mut counts = Vec::new();
+        for line in self.0.stdout() {
+            let event: Value = serde_json::from_str(&line.text).expect("a watch event");
+            let endpoints = event["object"]["endpoints"].as_array().into_iter().flatten();
+            let count = endpoints.filter(|endpoint| endpoint["conditions"][condition] == true).count();
+            let count = if event["type"] == "DELETED" { 0 } else { count };
+            slices.insert(event["object"]["metadata"]["name"].to_string(), count);
+            counts.push((line.boot_ms, slices.values().sum()));
+        }
+        counts
     }
 }

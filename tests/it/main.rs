@@ -90,6 +90,7 @@ mod http {
     mod open_connections;
     mod page_chromium;
     mod readiness;
+    mod ready_standby;
     mod validity;
 }
 

@@ -4,6 +4,7 @@
 {{- include "redleader.checkApp" . -}}
 {{- if .Values.proxy.enabled }}{{ include "redleader.checkProxy" . }}{{ end -}}
 {{- include "redleader.checkLabels" . -}}
+{{- include "redleader.checkHandover" . -}}
 {{- if include "redleader.onlyLeaderReady" . -}}
 {{- if .Values.pdb.enabled -}}
 {{- fail (printf "pdb.enabled blocks every drain for ever in mode %s, where one pod is Ready and it is the one to be drained: leave it out, or use mode label" (include "redleader.mode" .)) -}}
@@ -114,6 +115,8 @@ produce. `?` stands for a value that is only known in the pod.
 {{- if hasPrefix "REDLEADER_" .name }}{{ $_ := set $env (trimPrefix "REDLEADER_" .name) (ternary "?" .value (or (hasKey . "valueFrom") (regexMatch (include "redleader.placeholder" .) (get . "value")))) }}{{ end -}}
 {{- end -}}
 {{- $servers := regexReplaceAll "/[0-9]+" (regexFindAll `(?i)(redis|valkey)s?://[^\s,]+` (regexReplaceAll "#.*" (get $env "REDIS") "") -1 | join "," | include "redleader.listOf") "" | splitList "," -}}
+{{- $detect := ternary $env.APP_DETECT (include "redleader.detect" .) (hasKey $env "APP_DETECT") -}}
+{{- $detects := not (has (lower $detect) (list "" "off" "false" "no")) -}}
 {{- $isPartial := and .Values.wrap.enabled .Values.app.envFrom -}}
 {{- range $name, $other := dict "REDIS_CERT_FILE" "REDIS_KEY_FILE" "REDIS_KEY_FILE" "REDIS_CERT_FILE" "IF_HELD" "WAIT_AT_MOST" -}}
 {{- if and (get $env $name) (not (get $env $other)) (not $isPartial) }}{{ fail (printf "REDLEADER_%s needs REDLEADER_%s: set both or neither" $name $other) }}{{ end -}}
@@ -128,6 +131,7 @@ produce. `?` stands for a value that is only known in the pod.
   "REDLEADER_REDIS_PASSWORD is empty, or there is a file with the password too: leave it out, and use redis.existingSecret" (and (hasKey $env "REDIS_PASSWORD") (or $env.REDIS_PASSWORD_FILE (not $env.REDIS_PASSWORD)))
   "REDLEADER_WAIT_AT_MOST and REDLEADER_KEEP_FOR are about a command that redleader runs: they need wrap.enabled" (and (or $env.WAIT_AT_MOST $env.KEEP_FOR) (not .Values.wrap.enabled))
   "REDLEADER_EXIT_ON_FAILURE is about a command that redleader runs: it needs wrap.enabled" (and (eq (get $env "EXIT_ON_FAILURE") "true") (not .Values.wrap.enabled))
+  "rolloutHandover (REDLEADER_REVISION) needs a sidecar with Redis nodes and app detection: leave it out" (and $env.REVISION (or $env.LEASE .Values.wrap.enabled (not $detects)))
   "REDLEADER_PROXY_FORWARDED_FOR is about the proxy: it needs proxy.enabled" (and $env.PROXY_FORWARDED_FOR (not .Values.proxy.enabled))
   "REDLEADER_PROXY_DRAIN_TIMEOUT is about the proxy: it needs proxy.enabled" (and $env.PROXY_DRAIN_TIMEOUT (not .Values.proxy.enabled))
   "REDLEADER_KEEP_FOR needs wrap.onExit to be exit: leave one out" (and $env.KEEP_FOR (has $env.ON_EXIT (list "restart" "release")))

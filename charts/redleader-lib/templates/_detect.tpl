@@ -12,8 +12,18 @@ have no `detect`.
 {{/* Returns text for NOTES.txt on whether an upgrade to an app that fails to start can drop requests. */}}
 {{- define "redleader.brokenUpgrade" -}}
 {{- $cannot := "cannot promise zero downtime in an upgrade to an app that crashes or starts slowly" -}}
-{{- if include "redleader.onlyLeaderReady" . -}}
-Mode {{ include "redleader.mode" . }} {{ $cannot }}, or to a missing image: a rollout stops all old pods at once. Mode label can.
+{{- if include "redleader.awaitsHandover" . -}}
+A rollout keeps the old leader until a new pod's app is ready, and then hands over: see docs/guides/modes.md#rollouts.
+{{- else if include "redleader.handsOver" . -}}
+This upgrade replaces all pods at once, because the old ones cannot hand over.
+The protection of rolloutHandover begins with the next `helm upgrade`, even if that changes no value.
+{{- else if include "redleader.onlyLeaderReady" . -}}
+Mode {{ include "redleader.mode" . }} {{ $cannot }}, or to a missing image: a rollout stops all old pods at once.
+{{- with include "redleader.handoverObstacle" . }}
+The value rolloutHandover would keep the old leader, but it {{ . }}.
+{{- else }}
+Recommended: with `--set rolloutHandover=true`, the old leader serves until a new pod's app is ready.
+{{- end -}}
 {{- else if eq (toString (.Values.strategy).type) "Recreate" -}}
 The strategy Recreate {{ $cannot }}, or to a missing image: it stops all old pods first.
 {{- else if .Values.wrap.enabled -}}

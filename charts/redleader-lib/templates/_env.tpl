@@ -53,6 +53,7 @@ duplicate names. (list VARIABLES…)
 {{- include "redleader.publishEnv" . }}
 {{- include "redleader.proxyEnv" . }}
 {{- include "redleader.probeEnv" . }}
+{{- include "redleader.revisionEnv" . }}
 {{- end -}}
 
 {{/* An address without a host means all IPv4 and IPv6 addresses. Older images do not support that form. */}}

@@ -48,3 +48,8 @@ usually pins the same version, whose checks must stay as they were.
 {{- define "redleader.isBefore07" -}}
 {{- if regexMatch `^v?0\.[1-6]([.@-].*)?$` (toString .Values.image.tag) }}true{{ end -}}
 {{- end -}}
+
+{{/* True if the image lacks `--revision` and the probes of app detection. */}}
+{{- define "redleader.isBefore08" -}}
+{{- if regexMatch `^v?0\.[2-7]([.@-].*)?$` (toString .Values.image.tag) }}true{{ end -}}
+{{- end -}}

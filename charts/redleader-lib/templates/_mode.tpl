@@ -36,9 +36,9 @@ readinessGates:
 {{- end -}}
 
 {{/*
-Returns a Deployment's update strategy. If only the leader is Ready, the rollout cannot wait for a new pod to become
-Ready before it stops the old leader. Standbys that never become Ready are not a failure, so the progress deadline is
-disabled (2147483647).
+Returns a Deployment's update strategy. If only the leader is Ready, a new pod cannot become Ready while the old one
+leads. The rollout therefore stops all old pods, or with 99%, which is rounded down, all but the leader until it has
+handed over. Standbys that never become Ready are not a failure, so the progress deadline is disabled (2147483647).
 */}}
 {{- define "redleader.rollout" -}}
 {{- $onlyLeaderReady := include "redleader.onlyLeaderReady" . -}}
@@ -47,7 +47,7 @@ strategy: {{- toYaml .Values.strategy | nindent 2 }}
 {{- else if $onlyLeaderReady }}
 strategy:
   type: RollingUpdate
-  rollingUpdate: {maxSurge: 100%, maxUnavailable: 100%}
+  rollingUpdate: {maxSurge: 100%, maxUnavailable: {{ ternary "100%" "99%" (empty (include "redleader.awaitsHandover" .)) }}}
 {{- end }}
 {{- if $onlyLeaderReady }}
 progressDeadlineSeconds: 2147483647
@@ -59,6 +59,9 @@ Returns a StatefulSet's update strategy. A rolling update waits for each pod to 
 Ready, you must delete the pods yourself after an upgrade.
 */}}
 {{- define "redleader.statefulRollout" -}}
+{{- if include "redleader.handsOver" . -}}
+  {{- fail (print "rolloutHandover " (include "redleader.handoverNeedsDeployment" .)) -}}
+{{- end -}}
 podManagementPolicy: Parallel
 {{- if include "redleader.onlyLeaderReady" . }}
 updateStrategy: {type: OnDelete}

@@ -16,7 +16,7 @@ readinessProbe
 {{- end -}}
 {{- end -}}
 
-{{/* Returns the environment variables with the checks of a wrapped app. */}}
+{{/* Returns the environment variables with the checks of a wrapped app, or with the probes that a sidecar runs. */}}
 {{- define "redleader.probeEnv" -}}
 {{- $checks := dict -}}
 {{- if .Values.wrap.enabled -}}
@@ -37,6 +37,8 @@ readinessProbe
 {{- end -}}
 {{- $_ := set $checks "PROXY_STARTUP_CHECK" $startup -}}
 {{- end -}}
+{{- else if .RedleaderDetect -}}
+{{- $checks = (include "redleader.sidecarProbes" . | fromJson).checks -}}
 {{- end -}}
 {{- /* The name is not POD_IP, for the reason given at `redleader.proxyEnv`. */ -}}
 {{- $host := `"host":"$(POD_PROBE_IP)"` -}}
@@ -189,6 +191,18 @@ Rejects checks that the binary would reject or ignore, whichever value sets them
 {{- fail (printf "REDLEADER_%s needs redleader 0.7.0 or newer, and image.tag is %v: remove the tag or the value" $variable $values.image.tag) -}}
 {{- end -}}
 {{- end -}}
+{{- range $variable, $json := pick .env "APP_READINESS_PROBE" "APP_STARTUP_PROBE" -}}
+  {{- $name := print "REDLEADER_" $variable -}}
+  {{- if $values.wrap.enabled -}}
+    {{- fail (printf "%s is for a sidecar: with wrap.enabled, use app.readinessProbe and app.startupProbe" $name) -}}
+  {{- else if ne $json "?" -}}
+    {{- $probe := fromJson $json -}}
+    {{- if not (or $probe.httpGet $probe.tcpSocket) -}}
+      {{- fail (printf "%s must be an httpGet or tcpSocket probe as JSON" $name) -}}
+    {{- end -}}
+    {{- $_ := include "redleader.validProbe" (dict "name" $name "probe" $probe "ports" dict) -}}
+  {{- end -}}
+{{- end -}}
 {{- range $variable, $check := pick .env "LIVENESS_CHECK" "READINESS_CHECK" "PROXY_STARTUP_CHECK" -}}
 {{- $isLiveness := eq $variable "LIVENESS_CHECK" -}}{{- $isStartup := eq $variable "PROXY_STARTUP_CHECK" -}}{{- $isJson := hasPrefix "{" $check -}}
 {{- $name := ternary "proxy.startupCheck" (print "REDLEADER_" $variable) (and $isStartup (eq $check (toString $values.proxy.startupCheck))) -}}
@@ -211,9 +225,10 @@ Rejects checks that the binary would reject or ignore, whichever value sets them
 {{- end -}}
 {{- end -}}
 
-{{/* Returns text for NOTES.txt on the parts of a wrapped app's probes that have no effect, or another one. */}}
+{{/* Returns text for NOTES.txt on the parts of the app's probes that have no effect, or another one. */}}
 {{- define "redleader.probeNotes" -}}{{- include "redleader.values" . -}}
-{{- $notes := list -}}{{- $overridden := list -}}
+{{- $notes := list (include "redleader.sidecarProbeNote" .) | compact -}}
+{{- $overridden := list -}}
 {{- range concat (.Values.extraEnv | default list) (.Values.app.env | default list) }}{{ $overridden = append $overridden .name }}{{ end -}}
 {{- $startupKey := include "redleader.startupProbeKey" . -}}{{- $isOld := include "redleader.isBefore07" . -}}
 {{- $variables := dict "livenessProbe" "LIVENESS_CHECK" "startupProbe" "PROXY_STARTUP_CHECK" "readinessProbe" (ternary "READINESS_CHECK" "PROXY_STARTUP_CHECK" (empty $isOld)) -}}

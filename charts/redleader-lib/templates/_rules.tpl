@@ -64,7 +64,7 @@ rules:
 - {map: true, needs: [name], values: ["extraEnv[]", "app.env[]", "httpRoute.parentRefs[]"]}
 - {form: label, values: [commonLabels.*, serviceAccount.labels.*, replicasService.labels.*]}
 - form: switch
-  values: [openshift, wrap.enabled, wrap.exitOnFailure, proxy.enabled, appReady.detect, app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, lease.enabled, pdb.enabled,
+  values: [openshift, rolloutHandover, wrap.enabled, wrap.exitOnFailure, proxy.enabled, appReady.detect, app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, lease.enabled, pdb.enabled,
     publish.label, publish.condition, publish.events, publish.deletionCost, rbac.create, serviceAccount.create, allReplicasStopped, ingress.enabled, httpRoute.enabled]
   variables: [ALLOW_UNSEEN_FAILOVER, EXIT_ON_FAILURE, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
 - form: notSwitch
@@ -109,6 +109,8 @@ rules:
 - {variables: [KUBE_PROXY], pattern: '(http://([\w.-]+|{{ $ipv6 }})(:{{ $port }})?/?)?', must: 'be http://HOST:PORT'}
 - {variables: [APP_DETECT], never: '^[01]$', must: 'not be 0 or 1, which could mean a port: write on or off, or "1," for port 1'}
 - {variables: [APP_DETECT], pattern: '(?i)on|off|true|false|yes|no||{{ $port }}( *, *{{ $port }})*,?', must: 'be on, off, or ports such as 8080,8443'}
+- {variables: [APP_READINESS_PROBE, APP_STARTUP_PROBE], pattern: '\{.*\}', must: be an httpGet or tcpSocket probe as JSON in quotes}
+- {variables: [REVISION], pattern: '[\w.-]{1,63}', must: 'be up to 63 letters, digits and - _ .'}
 - {values: [appReady.check], variables: [APP_READY], never: '{{ $shellPath }}', pattern: '{{ $check }}', must: 'be http://HOST:PORT/PATH, file:PATH with a full path, or exec:COMMAND'}
 - {values: [proxy.startupCheck], variables: [PROXY_STARTUP_CHECK, READINESS_CHECK, LIVENESS_CHECK], never: '{{ $shellPath }}', pattern: '/([^\p{Cc} ]| +[^\p{Cc} #])*|\{.*\}|{{ $check }}', must: 'be a path such as /healthz, http://HOST:PORT/PATH, file:PATH with a full path, exec:COMMAND, or a Kubernetes Probe as JSON in quotes'}
 - {values: [wrap.onElected, wrap.onSteppedDown], variables: [ON_ELECTED, ON_STEPPED_DOWN], literal: true, references: true, pattern: '{{ $command }}', never: '^#[^\n]*$', must: be a command in which each quote is closed}

@@ -15,6 +15,7 @@ Returns the running workload as JSON, or {} if there is none. The result is cach
   others     the candidates, if the workload is ambiguous
   images     the images of the pod template
   proxyPorts its proxy ports, as strings
+  hasRevision  true if its leader hands over during a rollout
 */}}
 {{- define "redleader.running" -}}{{- include "redleader.values" . -}}
 {{- if not (hasKey . "RedleaderRunning") -}}
@@ -86,6 +87,11 @@ the fallback is the release's workload that runs redleader. If there are several
 {{- $images := list -}}{{- $proxyPorts := list -}}
 {{- range concat ($pod.initContainers | default list) $pod.containers -}}
 {{- $images = append $images .image -}}
+{{- range .env -}}
+  {{- if eq .name "REDLEADER_REVISION" -}}
+    {{- $_ := set $facts "hasRevision" true -}}
+  {{- end -}}
+{{- end -}}
 {{- range .env }}{{ if eq .name "REDLEADER_PROXY" }}{{ range regexFindAll "[0-9]+=" (get . "value") -1 }}{{ $proxyPorts = append $proxyPorts (trimSuffix "=" .) }}{{ end }}{{ end }}{{ end -}}
 {{- end -}}
 {{- $_ := set $facts "images" $images -}}

@@ -25,6 +25,20 @@ pub struct ReplicaInfo {
     /// The reason why the replica's app does not serve, if one is known.
     #[cfg_attr(feature = "program", serde(serialize_with = "as_text"))]
     pub app_fault: Option<AppFault>,
+    /// True if the replica campaigns, and its app could serve at once after a handover.
+    pub ready: bool,
+    /// The revision of the replica's workload, if it has one.
+    pub revision: Option<String>,
+}
+
+/// The number of fields that a fault has in a line: its text, and those of [`AppFault::to_fields`].
+const FAULT_FIELDS: usize = 5;
+/// The names of the first ranks. Only a list of three or more preferred zones produces further ones.
+const PRIORITIES: [&str; 3] = ["high", "medium", "low"];
+
+/// Names a rank.
+pub(crate) fn priority_name(rank: u8) -> String {
+    PRIORITIES.get(usize::from(rank)).map_or_else(|| format!("low-{}", rank - 2), ToString::to_string)
 }
 
 #[cfg(feature = "program")]
@@ -52,25 +66,82 @@ impl ReplicaInfo {
             version: fields.next()?.to_owned(),
             uptime_ms: fields.next()?.parse().ok()?,
             not_campaigning: optional(fields.next()?),
-            // Releases before 0.5.0 do not send this field.
-            app_fault: fields
-                .next()
-                .filter(|text| !text.is_empty())
-                .map(|text| AppFault::from_fields(fields).unwrap_or_else(|| AppFault::from_released_text(text))),
+            // Older releases end the line before or within these fields.
+            app_fault: parse_fault(&Vec::from_iter(fields.by_ref().take(FAULT_FIELDS))),
+            ready: fields.next() == Some("true"),
+            revision: fields.next().and_then(optional),
         })
     }
+
+    /// Returns the number of priorities above this replica's. An unknown priority is the lowest.
+    #[must_use]
+    pub fn rank(&self) -> u8 {
+        let rank = match self.priority.strip_prefix("low-") {
+            Some(below_low) => below_low.parse::<u8>().ok().map(|below_low| below_low.saturating_add(2)),
+            None => (0..).zip(PRIORITIES).find_map(|(rank, name)| (name == self.priority).then_some(rank)),
+        };
+        rank.unwrap_or(u8::MAX)
+    }
+}
+
+fn parse_fault(fields: &[&str]) -> Option<AppFault> {
+    let (text, parts) = fields.split_first()?;
+    if text.is_empty() {
+        return None;
+    }
+    Some(AppFault::from_fields(parts.iter().copied()).unwrap_or_else(|| AppFault::from_released_text(text)))
 }
 
 /// Formats one line of tab-separated fields.
 impl Display for ReplicaInfo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { identity, role, priority, zone, version, uptime_ms, not_campaigning, app_fault } = self;
+        let Self { identity, role, priority, zone, version, uptime_ms, not_campaigning, app_fault, ready, revision } =
+            self;
         let zone = zone.as_deref().unwrap_or_default();
         let reason = as_field(not_campaigning.as_deref().unwrap_or_default());
         write!(f, "{identity}\t{role}\t{priority}\t{zone}\t{version}\t{uptime_ms}\t{reason}")?;
-        let Some(fault) = app_fault else { return Ok(()) };
-        // An empty text means that there is no fault.
-        let text = Some(fault.to_string()).filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned());
-        write!(f, "\t{}\t{}", as_field(&text), fault.to_fields())
+
+        // Every release reads the eighth field as a fault unless it is empty, so the fault's fields keep their place.
+        if let Some(fault) = app_fault {
+            let text = Some(fault.to_string()).filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned());
+            write!(f, "\t{}\t{}", as_field(&text), fault.to_fields())?;
+        } else {
+            f.write_str(&"\t".repeat(FAULT_FIELDS))?;
+        }
+
+        write!(f, "\t{ready}\t{}", revision.as_deref().unwrap_or_default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OLD_ROW: &str = "a\tstandby\tmedium\t\t0.7.0\t5\t";
+
+    #[test]
+    fn a_row_of_an_older_release_is_not_ready() {
+        for fault in ["", "\ttrue", "\ttrue\t0\ttrue\ttrue\ttrue"] {
+            let replica = ReplicaInfo::parse(&format!("{OLD_ROW}{fault}")).unwrap();
+            assert_eq!(replica.app_fault.is_some(), !fault.is_empty());
+            assert!(!replica.ready && replica.revision.is_none(), "{replica:?}");
+        }
+    }
+
+    #[test]
+    fn readiness_and_revision_are_read_with_and_without_a_fault() {
+        for app_fault in [None, Some(AppFault::new("status 503"))] {
+            let old = ReplicaInfo::parse(OLD_ROW).unwrap();
+            let replica = ReplicaInfo { app_fault, ready: true, revision: Some("7d9".to_owned()), ..old };
+            assert_eq!(ReplicaInfo::parse(&format!("{replica}\tlater")), Some(replica));
+        }
+    }
+
+    #[test]
+    fn every_rank_is_recovered_from_its_name() {
+        for rank in 0..=u8::MAX {
+            let replica = ReplicaInfo { priority: priority_name(rank), ..ReplicaInfo::parse(OLD_ROW).unwrap() };
+            assert_eq!(replica.rank(), rank);
+        }
     }
 }

@@ -85,13 +85,19 @@ impl Check {
     /// Returns true if this is a check on the given port of `localhost` or of an IP address.
     #[must_use]
     pub fn is_on(&self, port: u16) -> bool {
-        let (name, checked) = match self {
-            Self::Http(url) | Self::HttpGet { url, .. } => (url.domain(), url.port_or_known_default()),
-            Self::Tcp { host: Host::Domain(name), port } => (Some(name.as_str()), Some(*port)),
-            Self::Tcp { port, .. } => (None, Some(*port)),
-            Self::File(_) | Self::Exec(_) => return false,
+        self.local_port() == Some(port)
+    }
+
+    /// Returns the port of a check on `localhost` or on an IP address.
+    #[must_use]
+    pub fn local_port(&self) -> Option<u16> {
+        let (name, port) = match self {
+            Self::Http(url) | Self::HttpGet { url, .. } => (url.domain(), url.port_or_known_default()?),
+            Self::Tcp { host: Host::Domain(name), port } => (Some(name.as_str()), *port),
+            Self::Tcp { port, .. } => (None, *port),
+            Self::File(_) | Self::Exec(_) => return None,
         };
-        name.is_none_or(|name| name == "localhost") && checked == Some(port)
+        name.is_none_or(|name| name == "localhost").then_some(port)
     }
 }
 

@@ -5,54 +5,145 @@ use std::time::Duration;
 use tracing::{info, warn};
 
 use super::blocking::BlockingCall;
-use super::machine::Observation;
+use super::container_probes::{ProbeResult, RunningProbes};
+use super::machine::{Observation, Situation};
 use super::monitor::AppMonitor;
 use super::presence::Presence;
+use super::readiness::AppReadiness;
 use super::settings::AppReady;
 use crate::backoff::sleep;
 use crate::clock::{self, Moment};
+use crate::program::kubernetes::AppContainer;
 
 /// Polls the app's presence until the process exits.
 pub(super) async fn watch(ready: &AppReady, monitor: &AppMonitor) {
     let Some(ports) = &ready.detect else { return };
-    let pod = &monitor.pod;
-    let mut startup = Startup { since: clock::now(), is_over: false };
-    let mut call = BlockingCall::default();
-    let mut logged = None;
-    let mut has_warned = false;
-    let mut was_present = false;
+    let mut detector = Detector {
+        ready,
+        ports,
+        monitor,
+        startup: Startup { since: clock::now(), is_over: false },
+        call: BlockingCall::default(),
+        probes: None,
+        logged: None,
+        has_warned: false,
+        was_present: false,
+    };
     loop {
-        let given = ports.clone();
+        detector.detect().await;
+        detector.pause().await;
+    }
+}
+
+/// The state that is kept between two detections.
+struct Detector<'a> {
+    ready: &'a AppReady,
+    ports: &'a [u16],
+    monitor: &'a AppMonitor,
+    startup: Startup,
+    call: BlockingCall,
+    /// The probes, while the sidecar runs them itself.
+    probes: Option<RunningProbes>,
+    logged: Option<Presence>,
+    has_warned: bool,
+    was_present: bool,
+}
+
+impl Detector<'_> {
+    async fn detect(&mut self) {
+        let pod = &self.monitor.pod;
+        // Read this first, so that a status which arrives during the detection does not count for it.
+        let awaits_status = pod.awaits_status();
         let containers = pod.containers();
+        let mut presence = self.read_presence(&containers).await;
+        pod.await_app(!self.startup.is_over && !matches!(presence, Presence::Unknown | Presence::Unready));
+
+        let probed = self.probe(presence, &containers);
+        if matches!(probed, Some(ProbeResult::Pending | ProbeResult::Failed(_))) {
+            presence = Presence::ProbeFailed;
+        }
+
+        let situation = self.monitor.situation();
+        if self.ready.check.is_none() {
+            self.monitor.observe(Observation::Presence(presence)).await;
+            self.log(presence, probed.as_ref(), situation);
+        }
+
+        let kubelet_agrees = match probed {
+            Some(ProbeResult::Passed { kubelet_agrees_at }) => kubelet_agrees_at <= situation.now,
+            Some(ProbeResult::Pending | ProbeResult::Failed(_)) => false,
+            // An open port says nothing about a probe whose result has not arrived. A leader is exempt, so that it can
+            // hand over in an upgrade that has removed its RBAC permissions.
+            None => !awaits_status || situation.token.is_some(),
+        };
+        let is_healthy = self.monitor.watch.leadership().app_healthy == Some(true);
+        let readiness = if matches!(presence, Presence::Unready | Presence::ProbeFailed) {
+            AppReadiness::ProbeFailed
+        } else if presence == Presence::Present && kubelet_agrees && is_healthy && !situation.is_ending {
+            AppReadiness::Ready
+        } else {
+            AppReadiness::Unconfirmed
+        };
+        self.monitor.set_readiness(readiness, situation.now);
+    }
+
+    /// Returns the presence according to the open ports and the pod's status.
+    async fn read_presence(&mut self, containers: &[AppContainer]) -> Presence {
         let has_containers = !containers.is_empty();
-        let mut presence = call.run(move || Presence::read(&given, &containers)).await.unwrap_or_else(|err| {
-            if !std::mem::replace(&mut has_warned, true) {
+        let ports = self.ports.to_vec();
+        let containers = containers.to_vec();
+        let mut presence = self.call.run(move || Presence::read(&ports, &containers)).await.unwrap_or_else(|err| {
+            if !std::mem::replace(&mut self.has_warned, true) {
                 let reason = format!("cannot read /proc/self/net: {err}; set --app-detect to off");
                 warn!(%reason, "app not detected");
             }
             Presence::Unknown
         });
-        let situation = monitor.situation();
-        startup.update(presence, situation.now, ready.grace);
-        if presence == Presence::Unknown && has_containers && startup.is_over {
+
+        self.startup.update(presence, clock::now(), self.ready.grace);
+        if presence == Presence::Unknown && has_containers && self.startup.is_over {
             // The containers have kept running without opening a port, so assume that the app has none.
             presence = Presence::Present;
-        } else if presence == Presence::Unknown && !has_containers && was_present {
+        } else if presence == Presence::Unknown && !has_containers && self.was_present {
             presence = Presence::Closed;
         }
-        was_present |= presence == Presence::Present;
-        if ready.check.is_none() {
-            monitor.observe(Observation::Presence(presence)).await;
-            let is_shutting_down = situation.token.is_some() && situation.is_ending;
-            if !is_shutting_down && logged.replace(presence) != Some(presence) {
-                match presence.reason(ports, &pod.containers()) {
-                    None => info!("app detected"),
-                    Some(reason) => info!(reason, "app not detected"),
-                }
-            }
+        self.was_present |= presence == Presence::Present;
+        presence
+    }
+
+    /// Returns the result of the probes that the sidecar runs itself, or `None` if it runs none now.
+    fn probe(&mut self, presence: Presence, containers: &[AppContainer]) -> Option<ProbeResult> {
+        let has_probes = self.ready.probes.iter().next().is_some();
+        // A closed port means a restart, after which the probes begin again. The pod's status replaces them.
+        if !has_probes || presence != Presence::Present || !containers.is_empty() {
+            self.probes = None;
+            return None;
         }
-        pod.await_app(!startup.is_over && !matches!(presence, Presence::Unknown | Presence::Unready));
-        sleep(if startup.is_over { ready.every } else { ready.every / 4 }).await;
+        Some(self.probes.get_or_insert_with(|| RunningProbes::start(self.ready.probes.clone())).result())
+    }
+
+    fn log(&mut self, presence: Presence, probed: Option<&ProbeResult>, situation: Situation) {
+        let is_shutting_down = situation.token.is_some() && situation.is_ending;
+        if is_shutting_down || probed == Some(&ProbeResult::Pending) || self.logged == Some(presence) {
+            return;
+        }
+        self.logged = Some(presence);
+
+        let error = if let Some(ProbeResult::Failed(error)) = probed { Some(error) } else { None };
+        match presence.reason(self.ports, &self.monitor.pod.containers()) {
+            None => info!("app detected"),
+            Some(reason) => info!(reason, error, "app not detected"),
+        }
+    }
+
+    /// Waits until the next detection is due, or the probes have a new result.
+    async fn pause(&mut self) {
+        let interval = sleep(if self.startup.is_over { self.ready.every } else { self.ready.every / 4 });
+        let Some(probes) = &mut self.probes else { return interval.await };
+        tokio::select! {
+            () = interval => {}
+            () = probes.changed() => {}
+        }
     }
 }
 

@@ -7,8 +7,9 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::machine::{Action, Event, Machine, Observation, Situation};
+use super::readiness::{AppCondition, AppReadiness};
 use super::settings::{AppReady, CHECK_OF_COMMAND, WatchedApp};
-use crate::clock::{self, millis};
+use crate::clock::{self, Moment, millis};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::program::kubernetes::OwnPod;
@@ -29,6 +30,7 @@ pub struct AppMonitor {
     machine: Mutex<Machine>,
     has_command: bool,
     failed: Mutex<Option<FailedApp>>,
+    condition: watch::Sender<AppCondition>,
     /// The leadership in which CMD is running.
     pub(super) command: watch::Sender<Option<Token>>,
     pub(super) gate: Option<Arc<GateSwitch>>,
@@ -53,6 +55,7 @@ impl AppMonitor {
             machine,
             has_command: app.has_command,
             failed: Mutex::default(),
+            condition: watch::Sender::default(),
             command: watch::Sender::new(None),
             gate,
             watch,
@@ -98,6 +101,26 @@ impl AppMonitor {
         &self.pod
     }
 
+    /// Returns a receiver that is notified after every detection, even if the result is the same.
+    pub(crate) fn conditions(&self) -> watch::Receiver<AppCondition> {
+        self.condition.subscribe()
+    }
+
+    /// Publishes the result of a detection, in this process and in the list of replicas.
+    pub(super) fn set_readiness(&self, readiness: AppReadiness, now: Moment) {
+        self.watch.set_app_ready(readiness == AppReadiness::Ready);
+        self.condition.send_modify(|condition| {
+            if condition.readiness != readiness {
+                *condition = AppCondition { readiness, since: now };
+            }
+        });
+    }
+
+    /// Returns true if the replica is draining, or its pod is terminating.
+    pub(crate) fn is_ending(&self) -> bool {
+        self.watch.leadership().draining || self.pod.is_deleted()
+    }
+
     fn failed(&self) -> MutexGuard<'_, Option<FailedApp>> {
         self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -109,7 +132,7 @@ impl AppMonitor {
     pub(super) fn situation(&self) -> Situation {
         Situation {
             token: self.watch.leading().map(|belief| belief.token),
-            is_ending: self.watch.leadership().draining || self.pod.is_deleted(),
+            is_ending: self.is_ending(),
             now: clock::now(),
         }
     }

@@ -22,6 +22,8 @@ pub(crate) enum Presence {
     Closed,
     /// A container's own probe has not passed.
     Unready,
+    /// The port is open, but a probe that the sidecar runs itself has not passed.
+    ProbeFailed,
     /// No port or probe is known, and no port is open.
     Unknown,
 }
@@ -74,7 +76,7 @@ impl Presence {
                 "the app's port{ports} is not open: other replicas go first, and a leader steps down after each \
                  --app-grace; if the app never opens it, or only as the leader, set --app-detect to off"
             ),
-            Self::Unready => "the app's own probe has not passed: other replicas go first".into(),
+            Self::Unready | Self::ProbeFailed => "the app's own probe has not passed: other replicas go first".into(),
             Self::Unknown => "no port is open, so the app may not have started: other replicas go first; for an app \
                               without a port use --app-ready, or set --app-detect to off"
                 .into(),

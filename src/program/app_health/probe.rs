@@ -38,6 +38,8 @@ pub struct Probe {
     pub initial_delay: Duration,
     /// The number of consecutive failures after which a liveness check has failed.
     pub failure_threshold: u32,
+    /// The number of consecutive successes after which `--app-readiness-probe` has passed.
+    pub success_threshold: u32,
     /// The time that CMD gets to exit after this check has failed, if that is less than the stop timeout.
     pub termination_grace: Option<Duration>,
 }
@@ -100,6 +102,7 @@ impl Probe {
             period: seconds(DEFAULT_PERIOD),
             initial_delay: Duration::ZERO,
             failure_threshold: DEFAULT_THRESHOLD,
+            success_threshold: 1,
             termination_grace: None,
         }
     }
@@ -128,6 +131,7 @@ impl Probe {
             period: seconds(or_default(fields.period_seconds, DEFAULT_PERIOD)),
             initial_delay: seconds(or_default(fields.initial_delay_seconds, 0)),
             failure_threshold: or_default(fields.failure_threshold, DEFAULT_THRESHOLD),
+            success_threshold: or_default(fields.success_threshold, 1),
             termination_grace: fields
                 .termination_grace_period_seconds
                 .filter(|count| *count != 0)
@@ -140,6 +144,11 @@ impl Probe {
     #[must_use]
     pub fn start_budget(&self) -> Duration {
         self.initial_delay.saturating_add(self.period.saturating_mul(self.failure_threshold)).min(MAX_BUDGET)
+    }
+
+    /// Returns the time that the kubelet may need to notice that this probe passes.
+    pub(super) fn time_to_pass(&self) -> Duration {
+        self.period.saturating_mul(self.success_threshold).min(MAX_BUDGET)
     }
 }
 
@@ -159,8 +168,7 @@ struct Fields {
     timeout_seconds: Option<u32>,
     period_seconds: Option<u32>,
     failure_threshold: Option<u32>,
-    #[serde(rename = "successThreshold")]
-    _success_threshold: Option<u32>,
+    success_threshold: Option<u32>,
     termination_grace_period_seconds: Option<u64>,
 }
 

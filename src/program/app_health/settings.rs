@@ -14,16 +14,34 @@ pub const CHECK_OF_COMMAND: &str = "CMD runs only on the leader, so a check of C
 /// The settings from `--app-ready`, `--app-detect` and related flags.
 #[derive(Clone, Debug)]
 pub struct AppReady {
-    /// The health check. If it is set, app detection does not affect the election.
+    /// The health check. If it is set, app detection does not affect when the replica campaigns.
     pub check: Option<Check>,
     /// The app's ports, or `None` if detection is off. An empty list means that no ports were specified.
     pub detect: Option<Vec<u16>>,
+    /// The probes that detection runs itself.
+    pub probes: ContainerProbes,
     /// The check interval, which is also the timeout of a check.
     pub every: Duration,
     /// The number of consecutive failures after which the app is unhealthy.
     pub failures: u32,
     /// The time without a leader after which a replica with an unhealthy app may lead.
     pub grace: Duration,
+}
+
+/// The probes of the app's container.
+#[derive(Clone, Debug, Default)]
+pub struct ContainerProbes {
+    /// The probe that has to pass once after each start of the app.
+    pub startup: Option<Probe>,
+    /// The probe that has to keep passing afterwards.
+    pub readiness: Option<Probe>,
+}
+
+impl ContainerProbes {
+    /// Returns the probes that are set.
+    pub fn iter(&self) -> impl Iterator<Item = &Probe> {
+        self.startup.iter().chain(&self.readiness)
+    }
 }
 
 /// The settings with which the leader watches its app.

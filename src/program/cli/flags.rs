@@ -204,6 +204,22 @@ pub struct AppArgs {
     #[arg(long, value_name = "on|off|PORTS", default_value = "off")]
     #[arg(env = "REDLEADER_APP_DETECT", hide_env_values = true)]
     pub app_detect: String,
+    /// The app's readiness probe as JSON, which `--app-detect` runs if it cannot read the pod's status.
+    ///
+    /// It must be an httpGet or tcpSocket probe, such as {"httpGet":{"port":8080,"path":"/ready"},"periodSeconds":2}.
+    /// While it fails, other replicas go first. On Redis nodes, a leader that has led for `--app-grace` then hands over
+    /// to a ready standby. See docs/guides/sidecar.md.
+    #[arg(long, value_name = "PROBE", env = "REDLEADER_APP_READINESS_PROBE", hide_env_values = true)]
+    pub app_readiness_probe: Option<String>,
+    /// The app's startup probe as JSON, which has to pass before `--app-readiness-probe` after each start of the app.
+    #[arg(long, value_name = "PROBE", env = "REDLEADER_APP_STARTUP_PROBE", hide_env_values = true)]
+    pub app_startup_probe: Option<String>,
+    /// The replica's revision, such as its pod-template-hash, with which the leader hands over during a rollout.
+    ///
+    /// After 30s with a ready app, the leader hands over if a standby of another revision is ready, and none of its
+    /// own is. It needs Redis nodes and `--app-detect`. See docs/guides/modes.md.
+    #[arg(long, value_name = "NAME", env = "REDLEADER_REVISION", hide_env_values = true)]
+    pub revision: Option<String>,
     /// Interval between health checks, which is also the timeout of each check.
     #[arg(long, value_name = "DURATION", default_value = "1s")]
     #[arg(env = "REDLEADER_APP_READY_EVERY", hide_env_values = true, allow_hyphen_values = true)]

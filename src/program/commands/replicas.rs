@@ -62,6 +62,10 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
         out.push(format_args!("{lock}: the replicas are unknown, because no Redis node could be asked"));
     }
     for replica in replicas {
+        if let Some(revision) = &replica.revision {
+            let readiness = if replica.ready { "ready" } else { "not ready" };
+            out.push(format_args!("{}: revision {revision}, {readiness}", replica.identity));
+        }
         if let Some(fault) = &replica.app_fault {
             wrap(&mut out, "", "  ", &format!("{}: {fault}", replica.identity));
         }
@@ -78,8 +82,7 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
 }
 
 fn row(replica: &ReplicaInfo) -> [String; 7] {
-    let ReplicaInfo { identity, role, priority, zone, version, uptime_ms, not_campaigning, app_fault: _ } =
-        replica.clone();
+    let ReplicaInfo { identity, role, priority, zone, version, uptime_ms, not_campaigning, .. } = replica.clone();
     // Two units are enough, as in kubectl's column AGE.
     let uptime = humantime::format_duration(Duration::from_secs(uptime_ms / 1000)).to_string();
     let uptime = uptime.split(' ').take(2).collect();

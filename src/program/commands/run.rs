@@ -30,6 +30,7 @@ use crate::api_server::LeaseLock;
 use crate::driver::launch::{Election, ElectionConfig};
 use crate::metrics::Metrics;
 use crate::program::app_health::{self, AppMonitor};
+use crate::program::auto_handover::{AutoHandover, Rules};
 use crate::program::commands::connect;
 use crate::program::config::{Config, ShutdownTimes};
 use crate::program::http::{self, Endpoints, Reporter};
@@ -72,6 +73,7 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     log_started(&config, shutdown.stops_within);
     let plan = shutdown.stop_plan.map(|stop_plan| work::plan(programs, &config, stop_plan, &listeners, inherited));
     let health = watch_app(&config, &endpoints, proxy.as_ref(), publishing.as_ref());
+    start_auto_handover(&config, &endpoints, &health);
     let (work, state) = work::wrapper(plan, &endpoints, proxy.as_ref(), health)?;
     handle_ctrl_z(&config, &inherited, &endpoints, shutdown.stops_within)?;
     let reporting = Reporting::start(publishing, &config, &endpoints);
@@ -137,6 +139,7 @@ fn create_election(
     let (mut election, watch, requests) =
         connect::new(target, replica.clone(), rules, Arc::new(metrics.clone())).map_err(RunError::Nodes)?;
     election.set_zone(config.zone.as_deref());
+    election.set_revision(config.revision.as_deref());
     if let Some(proxy) = &config.proxy {
         election.advertise(proxy.peer_address);
     }
@@ -187,6 +190,25 @@ fn watch_app(
     let monitor = Arc::new(AppMonitor::new(app, ready, proxy.map(Proxy::gate), watch.clone(), requests.clone(), pod));
     app_health::start(&monitor, app, ready);
     monitor
+}
+
+/// Starts the handovers to a ready standby. Must be called inside a tokio runtime.
+fn start_auto_handover(config: &Config, endpoints: &Endpoints, monitor: &Arc<AppMonitor>) {
+    let app = &config.watched_app;
+    // A Lease has no list of replicas, and a wrapper's standbys run no app that could be ready.
+    if config.target.lease.is_some() || app.has_command {
+        return;
+    }
+
+    let handover = AutoHandover {
+        lock: config.target.lock.clone(),
+        nodes: config.target.nodes.clone(),
+        monitor: Arc::clone(monitor),
+        watch: endpoints.watch.clone(),
+        requests: endpoints.requests.clone(),
+    };
+    let rules = Rules { revision: config.revision.clone(), app_grace: app.grace, tolerance: app.dead_after };
+    tokio::spawn(handover.run(rules));
 }
 
 fn log_started(config: &Config, stops_within: Duration) {

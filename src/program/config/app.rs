@@ -7,18 +7,27 @@ use std::time::Duration;
 use crate::input::path::is_unexpanded;
 use crate::input::user_text;
 use crate::program::app_health::{AppReady, Check};
-use crate::program::cli::AppArgs;
+use crate::program::cli::{AppArgs, RunArgs};
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
-use crate::program::config::value;
+use crate::program::config::{sidecar, value};
 use redleader_core::timing::Timing;
 
 /// Returns the settings of the health check and of app detection. They are validated even if both are off, to catch
 /// mistakes early.
-pub(super) fn ready(args: &AppArgs, timing: Option<&Timing>, errors: &mut ConfigErrors) -> Option<AppReady> {
+pub(super) fn ready(run: &RunArgs, timing: Option<&Timing>, errors: &mut ConfigErrors) -> Option<AppReady> {
+    let args = &run.app;
     let check = errors.not_empty("--app-ready", args.app_ready.as_deref());
     let check = check.and_then(|check| errors.check("--app-ready", parse_check(check)));
-    let detect = errors.check("--app-detect", parse_detect(&args.app_detect)).flatten();
+
+    let mut detect = errors.check("--app-detect", parse_detect(&args.app_detect)).flatten();
+    let probes = sidecar::probes(run, detect.is_some(), errors);
+    if let Some(ports) = detect.as_mut().filter(|ports| ports.is_empty()) {
+        // The probes run only while the app's port is open, which detection would otherwise have to guess.
+        ports.extend(probes.iter().filter_map(|probe| probe.check.local_port()));
+        ports.dedup();
+    }
+
     let every = errors.duration_up_to("--app-ready-every", Some(&args.app_ready_every), MAX_APP_TIME);
     let failures = errors.check("--app-ready-failures", value::count(&args.app_ready_failures));
     let grace = errors.duration_up_to("--app-grace", Some(&args.app_grace), MAX_APP_TIME);
@@ -34,7 +43,7 @@ pub(super) fn ready(args: &AppArgs, timing: Option<&Timing>, errors: &mut Config
         errors.add("--app-grace", ValueError::TooSmall("the ttl"));
     }
     // The charts enable detection by default, so raise the grace period to the TTL instead of failing.
-    Some(AppReady { check, detect, every: every?, failures: failures?, grace: grace?.max(ttl) })
+    Some(AppReady { check, detect, probes, every: every?, failures: failures?, grace: grace?.max(ttl) })
 }
 
 /// Parses `--app-detect` into the app's ports, which may be empty. Returns `None` for `off`.

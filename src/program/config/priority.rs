@@ -9,8 +9,6 @@ use crate::program::config::value;
 
 /// The maximum number of preferred zones, which is more than any region has.
 const MAX_ZONES: usize = 16;
-/// The maximum length of a Kubernetes label value.
-const MAX_ZONE_BYTES: usize = 63;
 
 /// Returns the number of priority levels above this replica's.
 pub(super) fn rank(args: &PriorityArgs, errors: &mut ConfigErrors) -> Option<u8> {
@@ -48,8 +46,7 @@ pub(super) fn rank(args: &PriorityArgs, errors: &mut ConfigErrors) -> Option<u8>
 
 pub(super) fn zone(text: &str) -> Result<&str, ValueError> {
     let zone = value::plain(text)?;
-    let is_zone = zone.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.'));
-    if is_zone && zone.len() <= MAX_ZONE_BYTES {
+    if value::fits_label(zone) {
         Ok(zone)
     } else {
         Err(ValueError::Invalid("must be the name of a zone: at most 63 letters, digits, `.`, `_` and `-`"))

@@ -13,7 +13,7 @@ use crate::program::config::kubernetes::{self, Pod};
 use crate::program::config::target::{Target, TargetParts};
 use crate::program::config::value::{self, Listen};
 use crate::program::config::work;
-use crate::program::config::{app, checks, endpoints, priority, proxy};
+use crate::program::config::{app, checks, endpoints, priority, proxy, sidecar};
 use crate::program::http::ControlAddress;
 use crate::program::kubernetes::Settings;
 use crate::program::output::log::{LogFormat, LogSettings};
@@ -35,6 +35,8 @@ pub struct Config {
     pub rank: u8,
     /// The replica's zone, if it is known.
     pub zone: Option<String>,
+    /// The replica's revision, if its leader hands over during a rollout.
+    pub revision: Option<String>,
     /// The app's health check, or `None` if leadership does not depend on the app.
     pub app_ready: Option<AppReady>,
     /// The file that mirrors the `/leader` response, if any.
@@ -79,7 +81,8 @@ impl Config {
         let identity = identity(&args.identity, &pod, &mut errors);
         let rank = priority::rank(&args.priority, &mut errors);
         let timing = target.as_ref().map(|target| &target.timing);
-        let app_ready = app::ready(&args.app, timing, &mut errors);
+        let app_ready = app::ready(args, timing, &mut errors);
+        let revision = sidecar::revision(args, target.as_ref(), app_ready.as_ref(), &mut errors);
         let leadership_file = app::file(&args.app, &mut errors);
         let listen = errors.check("--listen", value::listen(&args.endpoints.listen));
         let control = endpoints::control(&args.endpoints, Some(std::process::id()), &mut errors);
@@ -99,6 +102,7 @@ impl Config {
                 pod_uid: pod.uid,
                 rank,
                 zone: args.priority.zone.as_deref().and_then(|zone| priority::zone(zone).ok()).map(str::to_owned),
+                revision,
                 kubernetes,
                 app_ready: app_ready.filter(|ready| ready.check.is_some() || ready.detect.is_some()),
                 leadership_file,

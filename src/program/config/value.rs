@@ -182,6 +182,13 @@ pub(super) fn pod_name(text: &str) -> Result<String, ValueError> {
     if is_name { Ok(text.to_owned()) } else { Err(ValueError::PodName) }
 }
 
+/// Returns true if the text has only the characters of a Kubernetes label value, and at most its length.
+pub(super) fn fits_label(text: &str) -> bool {
+    const MAX_BYTES: usize = 63;
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
+    text.len() <= MAX_BYTES && text.bytes().all(is_allowed)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

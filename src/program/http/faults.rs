@@ -96,8 +96,7 @@ pub(super) async fn faults(
 ) -> Response {
     let replica = endpoints.reporter.replica();
     let leadership = endpoints.watch.leadership();
-    let nodes = nodes.as_ref().map_or(&[][..], |nodes| nodes).iter().zip(&leadership.nodes);
-    let up: Vec<NodeSettings> = nodes.filter(|(_, view)| view.up).map(|(node, _)| node.clone()).collect();
+    let up = listing::reachable(nodes.as_ref().map_or(&[], |nodes| nodes), &leadership);
     let mut replicas = if up.is_empty() { Vec::new() } else { faults_of_replicas(&replica.lock, &up).await };
 
     // A Lease has no roll call, and an ACL may forbid one.

@@ -20,6 +20,12 @@ impl OwnPod {
         self.read(Pod::app).unwrap_or_default()
     }
 
+    /// Returns true if a publisher watches the pod, but has not received it yet.
+    #[must_use]
+    pub fn awaits_status(&self) -> bool {
+        self.latest.as_ref().is_some_and(|latest| latest.borrow().is_none())
+    }
+
     /// Returns true if the pod is known to be terminating.
     #[must_use]
     pub fn is_deleted(&self) -> bool {

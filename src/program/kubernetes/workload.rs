@@ -4,9 +4,10 @@
 use std::fmt;
 use std::time::{Duration, SystemTime};
 
-use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet, StatefulSet};
+use k8s_openapi::api::apps::v1::{Deployment, DeploymentStrategy, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde::Deserialize;
 
 use super::pod::Pod;
@@ -74,6 +75,7 @@ struct Controller {
 struct Spec {
     paused: bool,
     min_ready_seconds: u32,
+    strategy: DeploymentStrategy,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -89,6 +91,12 @@ impl Controller {
     fn is_rolled_out(&self) -> bool {
         let Status { replicas, updated_replicas, .. } = self.status;
         updated_replicas > 0 && updated_replicas == replicas
+    }
+
+    /// Returns true if a rollout keeps the leader's pod until it has handed over, as with `rolloutHandover`.
+    fn awaits_handover(&self) -> bool {
+        let unavailable = self.spec.strategy.rolling_update.as_ref().and_then(|update| update.max_unavailable.as_ref());
+        matches!(unavailable, Some(IntOrString::String(share)) if share == "99%")
     }
 }
 
@@ -192,7 +200,12 @@ impl Workload {
             WorkloadKind::StatefulSet => pod.label(REVISION_HASH) == Some(&workload.status.update_revision),
         };
         if !is_newest {
-            return Some(format!("the holder {holder} is of an older revision of {self}{paused}"));
+            let mut reason = format!("the holder {holder} is of an older revision of {self}{paused}");
+            if workload.awaits_handover() {
+                let resign = format!("kubectl exec {holder} -c redleader -- /redleader resign");
+                reason += &format!("; if it does not hand over although a new pod's app is ready, run `{resign}`");
+            }
+            return Some(reason);
         }
         if pod.is_deleted() {
             return Some(format!("the holder {holder} is being deleted"));

@@ -5,6 +5,10 @@
 //!
 //! It listens on port 8080, and handles SIGTERM itself because it runs as PID 1. With the argument `slow` it opens the
 //! port after 25 s, with `crashing` it never does, and with `stubborn` it ignores SIGTERM.
+//!
+//! `/ready` is for a readiness probe. It answers 503 with the argument `unready`, after a request for `/set/unready`,
+//! for WARM_UP_SECONDS after each election, and for the STOP_SECONDS between SIGTERM and the exit. After `/set/hung`,
+//! only `/set/ready` is answered. START_SECONDS delays the opening of the port.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -24,6 +28,15 @@ extern "C" fn end(_: i32) {
     unsafe { _exit(0) }
 }
 
+extern "C" fn begin_stopping(_: i32) {
+    IS_STOPPING.store(true, Ordering::SeqCst);
+}
+
+static IS_STOPPING: AtomicBool = AtomicBool::new(false);
+static IS_UNREADY: AtomicBool = AtomicBool::new(false);
+static IS_HUNG: AtomicBool = AtomicBool::new(false);
+static IS_WARMING_UP: AtomicBool = AtomicBool::new(false);
+
 /// True while redleader reports that this replica leads.
 static LEADS: AtomicBool = AtomicBool::new(false);
 
@@ -36,7 +49,13 @@ fn main() {
         // SAFETY: the handler only exits the process.
         unsafe { signal(SIGTERM, end) };
     }
+    if let Some(time) = seconds("STOP_SECONDS") {
+        // SAFETY: the handler only stores to an atomic.
+        unsafe { signal(SIGTERM, begin_stopping) };
+        std::thread::spawn(move || stop_slowly(time));
+    }
     match kind.as_str() {
+        "unready" => IS_UNREADY.store(true, Ordering::SeqCst),
         "slow" => std::thread::sleep(Duration::from_secs(25)),
         "crashing" => {
             // Long enough for the kubelet to see it run.
@@ -45,6 +64,7 @@ fn main() {
         }
         _ => {}
     }
+    std::thread::sleep(seconds("START_SECONDS").unwrap_or_default());
     let name = std::env::var("HOSTNAME").unwrap_or_default();
     let listener = TcpListener::bind(("0.0.0.0", 8080)).expect("the port is free");
     std::thread::spawn(follow);
@@ -54,6 +74,30 @@ fn main() {
     }
 }
 
+fn seconds(variable: &str) -> Option<Duration> {
+    Some(Duration::from_secs(std::env::var(variable).ok()?.parse().expect("a number of seconds")))
+}
+
+fn stop_slowly(time: Duration) {
+    while !IS_STOPPING.load(Ordering::SeqCst) {
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    std::thread::sleep(time);
+    std::process::exit(0);
+}
+
+/// Applies a request for `/set/…`, and returns the status of the response, or `None` if the app hangs.
+fn status(request: &str) -> Option<&'static str> {
+    if request.contains(" /set/") {
+        IS_UNREADY.store(request.contains("/unready "), Ordering::SeqCst);
+        IS_HUNG.store(request.contains("/hung "), Ordering::SeqCst);
+    } else if IS_HUNG.load(Ordering::SeqCst) {
+        return None;
+    }
+    let is_unready = [&IS_UNREADY, &IS_WARMING_UP, &IS_STOPPING].iter().any(|flag| flag.load(Ordering::SeqCst));
+    Some(if is_unready && request.contains(" /ready ") { "503 Service Unavailable" } else { "200 OK" })
+}
+
 /// Answers requests until either side closes the connection.
 fn serve(connection: TcpStream, name: &str) -> Option<()> {
     let connection = Arc::new(connection);
@@ -61,6 +105,7 @@ fn serve(connection: TcpStream, name: &str) -> Option<()> {
     let mut is_first = true;
     loop {
         let (request, wants_close) = head(&mut reader)?;
+        let Some(status) = status(&request) else { continue };
         let is_leader_only = request.contains(" /leader-only ");
         if is_leader_only && is_first {
             let mut all = LEADER_ONLY.lock().unwrap_or_else(PoisonError::into_inner);
@@ -70,7 +115,7 @@ fn serve(connection: TcpStream, name: &str) -> Option<()> {
         is_first = false;
         let closes = wants_close || is_leader_only && !LEADS.load(Ordering::SeqCst);
         let word = if closes { "close" } else { "keep-alive" };
-        let head = format!("HTTP/1.1 200 OK\r\nConnection: {word}\r\nContent-Type: text/plain\r\n");
+        let head = format!("HTTP/1.1 {status}\r\nConnection: {word}\r\nContent-Type: text/plain\r\n");
         (&*connection).write_all(format!("{head}Content-Length: {}\r\n\r\n{name}", name.len()).as_bytes()).ok()?;
         if closes {
             return Some(());
@@ -122,7 +167,18 @@ fn read_events(mut stream: TcpStream) {
 
 /// Updates the leadership state. Shutting down a connection's read half closes it after the response in progress.
 fn change(leads: bool) {
-    if LEADS.swap(leads, Ordering::SeqCst) && !leads {
+    let has_led = LEADS.swap(leads, Ordering::SeqCst);
+    if leads
+        && !has_led
+        && let Some(time) = seconds("WARM_UP_SECONDS")
+    {
+        IS_WARMING_UP.store(true, Ordering::SeqCst);
+        std::thread::spawn(move || {
+            std::thread::sleep(time);
+            IS_WARMING_UP.store(false, Ordering::SeqCst);
+        });
+    }
+    if has_led && !leads {
         let mut all = LEADER_ONLY.lock().unwrap_or_else(PoisonError::into_inner);
         for connection in all.drain(..).filter_map(|connection| connection.upgrade()) {
             let _ = connection.shutdown(Shutdown::Read);

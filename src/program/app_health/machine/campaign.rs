@@ -80,14 +80,16 @@ impl Campaign {
         // An app that shuts down closes its port first and may still be working, so its replica keeps the lock.
         self.presence = if leads && is_ending { Presence::Present } else { presence };
         self.detected_at = now;
-        if self.presence == Presence::Present || !leads {
+        let is_running = matches!(self.presence, Presence::Present | Presence::ProbeFailed);
+        if is_running || !leads {
             self.settled_at = now;
-            self.was_present = self.presence == Presence::Present;
+            self.was_present = is_running;
         }
         let mut actions = Vec::new();
         let readiness = match self.presence {
             Presence::Present => Readiness::Ready,
-            Presence::Unknown => Readiness::Unknown,
+            // The kubelet may get another result than the sidecar, so this failure alone never ends a leadership.
+            Presence::Unknown | Presence::ProbeFailed => Readiness::Unknown,
             Presence::Absent | Presence::Incomplete | Presence::Closed | Presence::Unready => Readiness::NotReady,
         };
         if std::mem::replace(&mut self.readiness, readiness) != readiness {
@@ -105,7 +107,7 @@ impl Campaign {
     /// Returns the time at which an app that has disappeared was last present, if a detection has confirmed that after
     /// the leader's whole wait.
     pub(super) fn missing_since(&self) -> Option<Moment> {
-        // A failing probe gets the whole app grace period, because load can make it fail on each replica in turn.
+        // A failing probe is no crash, because load can make it fail on each replica in turn.
         let has_crashed = matches!(self.presence, Presence::Incomplete | Presence::Closed | Presence::Unknown);
         let is_confirmed = self.detected_at.since(self.settled_at) >= self.dead_after;
         (self.was_present && has_crashed && is_confirmed).then_some(self.settled_at)

@@ -14,6 +14,7 @@ use crate::backend::redis::error::Failure;
 use crate::backend::redis::node::settings::NodeSettings;
 use crate::backend::redis::replica_info::ReplicaInfo;
 use crate::clock;
+use redleader_core::leadership::Leadership;
 use redleader_core::name::LockName;
 use redleader_core::reply::Kind;
 
@@ -35,6 +36,11 @@ pub(crate) struct Listing {
     pub(crate) unanswered: usize,
     /// The name of each node that could not be asked, and the error.
     pub(crate) failures: Vec<(String, Failure)>,
+}
+
+/// Returns the nodes that answer this replica. Any other would delay a listing by its connect timeout.
+pub(crate) fn reachable(nodes: &[NodeSettings], leadership: &Leadership) -> Vec<NodeSettings> {
+    nodes.iter().zip(&leadership.nodes).filter(|(_, view)| view.up).map(|(node, _)| node.clone()).collect()
 }
 
 /// Sends request `number` through all nodes at once. Each process answers it once, on one of them.

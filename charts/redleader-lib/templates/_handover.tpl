@@ -1,0 +1,65 @@
+{{/* The value `rolloutHandover`, with which a rollout keeps the old leader until a new pod's app is ready. */}}
+
+{{/* True if the replicas have a revision. In mode `label`, a rollout waits for the new pods anyway. */}}
+{{- define "redleader.handsOver" -}}
+  {{- if and (ne (include "redleader.mode" .) "label") .Values.rolloutHandover -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/* True if this rollout waits for the leader's handover, which a running leader without a revision never makes. */}}
+{{- define "redleader.awaitsHandover" -}}
+  {{- $running := include "redleader.running" . | fromJson -}}
+  {{- if and (include "redleader.handsOver" .) (or (not $running.name) $running.hasRevision) -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{- define "redleader.revisionEnv" -}}
+  {{- if include "redleader.handsOver" . }}
+- name: REDLEADER_REVISION
+  valueFrom: {fieldRef: {fieldPath: "metadata.labels['pod-template-hash']"}}
+  {{- end }}
+{{- end -}}
+
+{{/* Rejects the values with which a rollout would hang, or hand over to a pod that does not become Ready. */}}
+{{- define "redleader.checkHandover" -}}
+  {{- if include "redleader.handsOver" . -}}
+    {{- with include "redleader.handoverObstacle" . -}}
+      {{- fail (print "rolloutHandover " .) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* Returns the reason why these values cannot have `rolloutHandover`, with its remedy, or nothing if they can. */}}
+{{- define "redleader.handoverObstacle" -}}
+  {{- $app := .Values.app -}}
+  {{- $detect := include "redleader.detect" . -}}
+  {{- $running := include "redleader.running" . | fromJson -}}
+  {{- $unsupported := (include "redleader.sidecarProbes" . | fromJson).unsupported -}}
+  {{- if .Values.lease.enabled -}}
+    cannot be used with lease.enabled, because a Lease has no list of standbys: use mode label, or Redis nodes
+  {{- else if .Values.wrap.enabled -}}
+    cannot be used with wrap.enabled, because a standby has no running app that could be ready: leave it out
+  {{- else if .Values.strategy -}}
+    sets the Deployment's strategy itself: remove the value strategy
+  {{- else if has "StatefulSet" (list (.Values.workload).kind $running.kind) -}}
+    {{- include "redleader.handoverNeedsDeployment" . -}}
+  {{- else if include "redleader.isBefore08" . -}}
+    needs redleader 0.8.0 or newer, and image.tag is {{ .Values.image.tag }}: remove the tag or the value
+  {{- else if not $detect -}}
+    needs appReady.detect, which finds the ready standbys: set it to true
+  {{- else if not (and $app.image (or (ne $detect "on") $app.readinessProbe $app.startupProbe)) -}}
+    cannot tell when the app is ready: set app.image, and app.port or app.readinessProbe
+  {{- else if gt (int64 .Values.replicas) 100 -}}
+    works with at most 100 replicas, above which a rollout waits for two Ready pods: lower replicas
+  {{- else if and .Values.extraContainers (eq (include "redleader.mode" .) "readiness") -}}
+    cannot see the readiness of extraContainers in mode readiness: use mode gate
+  {{- else if $unsupported -}}
+    cannot run {{ first $unsupported }} in mode readiness: use mode gate, or httpGet or tcpSocket on a port of the app
+  {{- end -}}
+{{- end -}}
+
+{{- define "redleader.handoverNeedsDeployment" -}}
+  needs a Deployment, because a StatefulSet starts no pod alongside the one that it replaces: use mode label
+{{- end -}}

@@ -1,0 +1,108 @@
+//! Checks the value `rolloutHandover`, and the probes that the charts pass to a sidecar.
+
+use serde_json::{Value, json};
+
+use crate::compatibility::{MAIN, OWN};
+use crate::probes::{env, render, variable};
+
+const READINESS: &str = "REDLEADER_APP_READINESS_PROBE";
+
+/// Renders a sidecar in mode `readiness` with these further values.
+fn sidecar(chart: &str, more: &[&Value]) -> Result<String, String> {
+    render(chart, &[&[&json!({"mode": "readiness", "wrap": {"enabled": false}})], more].concat())
+}
+
+fn handover() -> Value {
+    json!({"rolloutHandover": true})
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn only_a_sidecar_that_cannot_read_its_pod_gets_the_probes() {
+    let headers = json!([{"name": "Host", "value": "a \"b\" <"}, {"name": "X"}]);
+    let get = json!({"port": "app", "path": "/a?b&c", "scheme": "HTTPS", "httpHeaders": headers});
+    let values = json!({"app": {
+        "readinessProbe": {"httpGet": get, "exec": null, "successThreshold": 2, "initialDelaySeconds": 0},
+        "startupProbe": {"tcpSocket": {"port": 5432}, "failureThreshold": 1_000_000},
+    }});
+    for chart in [MAIN, OWN] {
+        let manifest = sidecar(chart, &[&values]).unwrap();
+        let host = "$(POD_PROBE_IP)";
+        let get = json!({"host": host, "port": 8080, "path": "/a?b&c", "scheme": "HTTPS", "httpHeaders": headers});
+        assert_eq!(variable(&manifest, READINESS), json!({"httpGet": get, "successThreshold": 2}));
+        let startup = json!({"tcpSocket": {"host": host, "port": 5432}, "failureThreshold": 1_000_000});
+        assert_eq!(variable(&manifest, "REDLEADER_APP_STARTUP_PROBE"), startup);
+        assert!(manifest.find("name: POD_PROBE_IP").unwrap() < manifest.find(host).unwrap());
+
+        for other in [
+            json!({"mode": "label"}),
+            json!({"mode": "gate"}),
+            json!({"appReady": {"detect": false}}),
+            json!({"image": {"tag": "0.7.0"}}),
+        ] {
+            assert_eq!(variable(&sidecar(chart, &[&values, &other]).unwrap(), READINESS), Value::Null, "{other}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn a_probe_that_the_sidecar_cannot_run_fails_only_with_the_handover() {
+    for probe in [
+        json!({"exec": {"command": ["/a"]}}),
+        json!({"grpc": {"port": 8080}}),
+        json!({"httpGet": {"port": "unknown"}}),
+        json!({"httpGet": {"port": 9797, "path": "/readyz"}}),
+        json!({"httpGet": {"port": 8080, "host": "127.0.0.1"}}),
+        json!({"httpGet": {"port": 8080, "protocol": "HTTP2"}}),
+        json!({"httpGet": {"port": 8080, "path": "/${PREFIX}/ready"}}),
+        json!({"httpGet": {"port": 8080, "path": "/ready\n"}}),
+        json!({"tcpSocket": {"port": 8080}, "periodSeconds": "${PERIOD}"}),
+    ] {
+        let values = json!({"app": {"readinessProbe": probe}});
+        let manifest = sidecar(MAIN, &[&values]).unwrap();
+        assert_eq!(variable(&manifest, READINESS), Value::Null, "{probe}");
+        assert!(manifest.contains("only the app's port counts") && manifest.contains("appReady.check"), "{probe}");
+        assert!(sidecar(MAIN, &[&values, &handover()]).unwrap_err().contains("use mode gate"), "{probe}");
+        sidecar(MAIN, &[&values, &handover(), &json!({"mode": "gate"})]).unwrap();
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_handover_sets_the_revision_and_the_strategy_except_in_mode_label() {
+    assert!(sidecar(MAIN, &[]).unwrap().contains("--set rolloutHandover=true"));
+    for chart in [MAIN, OWN] {
+        for (values, applies) in [
+            (json!({}), true),
+            (json!({"mode": "gate"}), true),
+            (json!({"rolloutHandover": false}), false),
+            (json!({"mode": "label", "wrap": {"enabled": true}, "strategy": {"type": "Recreate"}}), false),
+        ] {
+            let manifest = sidecar(chart, &[&handover(), &values]).unwrap();
+            assert_eq!(manifest.contains("REDLEADER_REVISION"), applies, "{values}");
+            assert_eq!(manifest.contains("maxUnavailable: 99%"), applies, "{values}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_handover_is_rejected_where_a_rollout_would_hang() {
+    for (chart, values, expected) in [
+        (MAIN, json!({"lease": {"enabled": true}, "redis": {"addresses": []}}), "lease.enabled"),
+        (MAIN, json!({"wrap": {"enabled": true}}), "wrap.enabled"),
+        (MAIN, json!({"strategy": {"type": "Recreate"}}), "remove the value strategy"),
+        (OWN, json!({"workload": {"kind": "StatefulSet"}}), "needs a Deployment"),
+        (MAIN, json!({"image": {"tag": "0.7.0"}}), "0.8.0 or newer"),
+        (MAIN, json!({"appReady": {"detect": false}}), "appReady.detect"),
+        (MAIN, env("REDLEADER_APP_DETECT", "off"), "app detection"),
+        (MAIN, json!({"app": {"port": null, "ports": []}}), "app.port or app.readinessProbe"),
+        (MAIN, json!({"replicas": 101}), "at most 100"),
+        (MAIN, json!({"extraContainers": [{"name": "b", "image": "b"}]}), "use mode gate"),
+    ] {
+        let error = sidecar(chart, &[&values, &handover()]).unwrap_err();
+        assert!(error.contains("rolloutHandover") && error.contains(expected), "{values}: {error}");
+        sidecar(chart, &[&values]).unwrap();
+    }
+}

@@ -1,0 +1,42 @@
+//! The manifest at the top of the sidecar guide, applied as it is written.
+
+use super::app::App;
+use crate::caller::call;
+use crate::cluster::{Cluster, IMAGE, WEB, feed, must_succeed, script};
+use crate::endpoint_watch::EndpointWatch;
+use crate::pod;
+use crate::release::LONG;
+use test_support::wait::eventually;
+
+const GUIDE: &str = include_str!("../../../../docs/guides/sidecar.md");
+
+pub fn manifest(cluster: &Cluster) {
+    script("cluster", &["tag", IMAGE, concat!("registry.example/redleader:", env!("CARGO_PKG_VERSION"))]);
+    script("cluster", &["tag", WEB, "registry.example/my-app:1"]);
+    // The release has the name of the guide's Service, and the Redis nodes of the guide's release `locks`.
+    let nodes = "fullnameOverride=locks-redleader,replicas=0,nodes.count=3,app.image=,app.port=null";
+    let app = App::new(cluster, "my-app", &[nodes]);
+    app.release.install();
+
+    let manifest = GUIDE.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the guide has a manifest");
+    must_succeed("apply", feed(cluster.command("kubectl").args(["apply", "-n", "my-app", "-f", "-"]), manifest));
+    let endpoints = EndpointWatch::start(&app.release);
+    let service = app.release.service();
+    let pods = || cluster.list("/api/v1/namespaces/my-app/pods?labelSelector=app%3Dmy-app");
+    let successor_of = |former: &str| {
+        eventually("another leader serves, and is the only Ready pod", LONG, || {
+            let leader = call(&service).filter(|leader| leader != former)?;
+            (pods().len() == 3 && pod::ready(&pods()) == [leader.as_str()]).then_some(leader)
+        })
+    };
+
+    let first = successor_of("");
+    app.kubectl("exec svc/my-app -c redleader -- /redleader resign");
+    let second = successor_of(&first);
+    app.kubectl("rollout restart deployment/my-app");
+    successor_of(&second);
+
+    assert!(app.release.pod(&first).is_none() && app.release.pod(&second).is_none(), "an old pod remains");
+    assert_eq!(endpoints.most_ready(), 1, "the pods that were Ready together");
+    assert_eq!(app.finish().terms.len(), 3, "the install, the resign and the rollout");
+}

@@ -1,0 +1,182 @@
+//! The app's probes in a sidecar, and the leader's handover to a ready standby.
+
+use std::io::{Read, Write};
+use std::net::TcpListener;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use test_support::{
+    Checker, Released, Repeated, Replica, ReplicaOptions, SLOW, Servers, boot_ms, eventually, stays_true,
+};
+
+const GRACE: Duration = Duration::from_secs(4);
+const SETTINGS: &str = "--ttl 3s --node-timeout 500ms --app-ready-every 100ms --app-grace 4s --app-detect on";
+
+/// A web server that answers 200 on some paths, and 503 on all others. Dropping it closes its port.
+struct App {
+    port: u16,
+    passing: Arc<Mutex<Vec<&'static str>>>,
+    _server: Repeated<()>,
+}
+
+impl App {
+    fn start(passing: &[&'static str]) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let passing = Arc::new(Mutex::new(passing.to_vec()));
+        let paths = Arc::clone(&passing);
+        let server = Repeated::start(Duration::from_millis(10), move |(): &mut ()| {
+            let Ok((mut stream, _)) = listener.accept() else { return };
+            let mut request = [0; 1024];
+            let length = stream.read(&mut request).unwrap_or_default();
+            let request = String::from_utf8_lossy(&request[..length]);
+            let passes = paths.lock().unwrap().iter().any(|path| request.starts_with(&format!("GET {path} ")));
+            let _ = write!(stream, "HTTP/1.1 {} X\r\nContent-Length: 0\r\n\r\n", if passes { 200 } else { 503 });
+        });
+        Self { port, passing, _server: server }
+    }
+
+    fn pass(&self, paths: &[&'static str]) {
+        *self.passing.lock().unwrap() = paths.to_vec();
+    }
+
+    fn probe(&self, path: &str, initial_delay: u64) -> String {
+        let get = json!({"port": self.port, "path": path});
+        json!({"httpGet": get, "periodSeconds": 1, "failureThreshold": 2, "initialDelaySeconds": initial_delay})
+            .to_string()
+    }
+
+    fn sidecar(&self, nodes: &Servers, identity: &str) -> ReplicaOptions {
+        let options = ReplicaOptions::new("probed", identity, &nodes.urls()).args(SETTINGS.split(' '));
+        options.args(["--app-readiness-probe", &self.probe("/ready", 0)])
+    }
+}
+
+/// Returns a replica's row in the output of this binary's `replicas`, or null.
+fn row_by(binary: &std::path::Path, nodes: &Servers, identity: &str) -> Value {
+    let mut command = std::process::Command::new(binary);
+    command.env_clear().args(["replicas", "--lock=probed", "-o=json", "--redis", &nodes.urls().join(",")]);
+    let listing: Value = serde_json::from_slice(&command.output().unwrap().stdout).unwrap();
+    listing["replicas"].as_array().unwrap().iter().find(|row| row["identity"] == identity).cloned().unwrap_or_default()
+}
+
+fn is_ready(nodes: &Servers, replica: &Replica) -> bool {
+    row_by(&test_support::binary(), nodes, replica.identity())["ready"] == true
+}
+
+fn wait_until_ready(nodes: &Servers, replica: &Replica) {
+    eventually("the replica is ready", SLOW, || is_ready(nodes, replica).then_some(()));
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn an_unready_leader_hands_over_to_the_best_ready_standby_after_one_app_grace() {
+    let nodes = Servers::start(3);
+    let [first, second, working] = [(); 3].map(|()| App::start(&["/ready"]));
+    let broken = App::start(&[]);
+    let a = first.sidecar(&nodes, "a").start();
+    a.wait_elected(1, SLOW);
+    let b = second.sidecar(&nodes, "b").args(["--priority=medium"]).start();
+    let low = working.sidecar(&nodes, "low").args(["--priority=low"]).start();
+    let unready = broken.sidecar(&nodes, "unready").args(["--priority=high"]).start();
+    let unhealthy = working.sidecar(&nodes, "unhealthy").args(["--priority=high", "--app-ready=file:/absent"]).start();
+    wait_until_ready(&nodes, &b);
+    wait_until_ready(&nodes, &low);
+
+    first.pass(&[]);
+    let elected = b.wait_elected(1, SLOW);
+    second.pass(&[]);
+    let successor = low.wait_elected(1, SLOW);
+
+    assert!(Duration::from_millis(successor.at() - elected.at()) >= GRACE);
+    let handover = a.wait_for_message("handing over to a ready standby", 1, SLOW);
+    assert_eq!([handover.text("to"), handover.text("cause")], ["b", "app-unready"]);
+    assert_eq!(unready.wait_for_message("app not detected", 1, SLOW).text("error"), "status 503");
+    Checker::check_replicas([&a, &b, &low, &unready, &unhealthy]).assert_clean("handovers to ready standbys");
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_failed_probe_alone_ends_no_leadership_but_a_closed_port_does() {
+    let nodes = Servers::start(1);
+    let [own, other] = [(); 2].map(|()| App::start(&[]));
+    let a = own.sidecar(&nodes, "a").start();
+    a.wait_elected(1, SLOW);
+    let b = other.sidecar(&nodes, "b").start();
+    stays_true("the leader has no ready standby", 2 * GRACE, || a.leads());
+
+    drop(own);
+    b.wait_elected(1, SLOW);
+    assert_eq!(a.wait_for_message("stepped down", 1, SLOW).text("reason"), "app-unhealthy");
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_draining_leader_keeps_the_lock_while_its_app_is_unready() {
+    let nodes = Servers::start(1);
+    let [own, other] = [(); 2].map(|()| App::start(&["/ready"]));
+    let a = own.sidecar(&nodes, "a").start();
+    a.wait_elected(1, SLOW);
+    let b = other.sidecar(&nodes, "b").start();
+    wait_until_ready(&nodes, &b);
+
+    a.command(&["drain"]);
+    own.pass(&[]);
+    stays_true("the leader drains", 2 * GRACE, || a.leads());
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_replica_is_ready_only_after_its_startup_probe_and_the_delay_of_the_kubelet() {
+    let nodes = Servers::start(1);
+    let starting = App::start(&["/ready"]);
+    let started = App::start(&["/ready", "/started"]);
+    let began = boot_ms();
+    let a = starting.sidecar(&nodes, "a").args(["--app-startup-probe", &starting.probe("/started", 0)]).start();
+    let b = started.sidecar(&nodes, "b").args(["--app-startup-probe", &started.probe("/started", 5)]).start();
+
+    wait_until_ready(&nodes, &b);
+    assert!(boot_ms() - began >= 7000, "the initial delay, and one period of each probe");
+    assert!(!is_ready(&nodes, &a));
+    starting.pass(&["/ready", "/started"]);
+    wait_until_ready(&nodes, &a);
+}
+
+#[test]
+#[ignore = "needs redis-server and the newest release"]
+fn a_standby_of_the_last_release_is_never_ready_and_reads_the_new_row() {
+    let nodes = Servers::start(1);
+    let app = App::start(&["/ready"]);
+    let binary = Released::newest().binary().expect("scripts/build-binaries has built it");
+    let new = app.sidecar(&nodes, "new").args(["--revision=7d9"]).start();
+    new.wait_elected(1, SLOW);
+    let old = ReplicaOptions::new("probed", "old", &nodes.urls()).args(["--ttl=3s"]).binary(binary.clone()).start();
+    old.wait_for_holder(&new, SLOW);
+    wait_until_ready(&nodes, &new);
+
+    assert_eq!(row_by(&test_support::binary(), &nodes, "new")["revision"], "7d9");
+    assert_eq!(row_by(&test_support::binary(), &nodes, "old")["ready"], false);
+    assert_eq!(row_by(&binary, &nodes, "new").get("appFault"), Some(&Value::Null));
+}
+
+#[test]
+fn settings_with_which_no_handover_could_happen_are_rejected() {
+    for (words, expected) in [
+        ("--revision=a", "--revision: needs --app-detect"),
+        ("--revision= --app-detect=on", "--revision"),
+        ("--revision=a\tb --app-detect=on", "--revision"),
+        ("--revision=a --app-detect=on -- true", "--revision: is for a sidecar"),
+        (r#"--app-readiness-probe={"grpc":{"port":1}}"#, "must be an httpGet or tcpSocket probe"),
+        (r#"--app-startup-probe={"exec":{"command":["a"]}}"#, "must be an httpGet or tcpSocket probe"),
+        (r#"--app-startup-probe={"tcpSocket":{"port":1}} -- true"#, "--app-startup-probe: is for a sidecar"),
+    ] {
+        let mut command = std::process::Command::new(test_support::binary());
+        command.env_clear().args(["run", "--lock=a", "--redis=unix:///absent"]).args(words.split(' '));
+        let output = command.output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains(expected), "{words}: {error}");
+    }
+}
