@@ -152,8 +152,8 @@ httpRoute:
 ## Process wrapper
 
 wrap:
-  # Run `app.command` under `redleader run --`, so that it runs only on the leader. Use this for workers that serve no
-  # requests, since readiness does not stop them.
+  # Run `app.command` under `redleader run --`, so that it runs only on the leader. Use this for an app with local
+  # files, or with background work that does not check for leadership.
   enabled: false
   # Hand over and end the container after any exit of the command, or a failed startup or liveness probe. The kubelet then
   # starts a fresh container, counts the restart and keeps the previous log. Recommended for servers.
@@ -217,7 +217,8 @@ nodes:
   enabled: null
   # Number of Redis nodes: 3 tolerate one failure, and 5 tolerate two. Add or remove only one per upgrade.
   count: 3
-  # A Valkey image, or Redis 6.2 or newer. It must contain a shell.
+  # A Valkey image, or Redis 6.2 or newer. It must contain a shell. The default comes from `global.imageRegistry`, or else
+  # from Docker Hub.
   image: valkey/valkey:9.1
   # Digest of that image (`sha256:…`), which overrides its tag.
   imageDigest: ""
@@ -268,8 +269,8 @@ nodes:
   topologySpreadConstraints: null
   # Priority class of the Redis pods.
   priorityClassName: ""
-  # Two Redis nodes on one Kubernetes node fail together. `DoNotSchedule` forbids that placement, and `ScheduleAnyway`
-  # avoids it where possible.
+  # Redis nodes on one Kubernetes node fail together. `ScheduleAnyway` spreads them where possible. `DoNotSchedule` lets
+  # their number differ by at most one between Kubernetes nodes, including tainted ones, so with two it allows 2 + 1.
   spread: ScheduleAnyway
 
 ## App health and leader priority
@@ -400,7 +401,7 @@ publish:
   # Publish Events on the pods when leadership begins or ends.
   events: false
   # Publish `controller.kubernetes.io/pod-deletion-cost`, so that a rollout or scale-down deletes standbys first and
-  # causes one handover. Defaults to `proxy.enabled`.
+  # causes one handover. Defaults to true if the role label is published.
   deletionCost: null
 
 # Write the JSON of `/leader` to this file. It needs its own directory, which is shared with the app's container.

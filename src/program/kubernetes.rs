@@ -43,6 +43,7 @@ pub use first_label::{FirstLabel, Selector};
 pub use own_pod::OwnPod;
 pub use routing::Routing;
 pub use settings::{PodName, Settings};
+pub(crate) use workload::{NotRolledOut, Obstacle};
 pub use workload::{Workload, WorkloadKind};
 
 use condition::Condition;

@@ -6,6 +6,7 @@
 
 mod compatibility;
 mod examples;
+mod defaults;
 mod handover;
 mod monitoring;
 mod probes;

@@ -10,6 +10,7 @@ mod dns;
 mod events;
 mod from_last_release;
 mod gated;
+mod operations;
 mod sidecar_restarts;
 mod image;
 mod inject;
@@ -51,6 +52,7 @@ pub fn all() -> Vec<Case> {
     [
         upgrades::CASES,
         gated::CASES,
+        operations::CASES,
         inject::CASES,
         recipes::CASES,
         proxy::CASES,

@@ -302,11 +302,12 @@ fn node_root(root: &Path) {
         figure("Redis nodes", "the host's redis-server, because scripts/e2e/setup could not install Valkey");
         server = which("redis-server");
     }
-    // Valkey's image has both names too.
-    for place in ["bin/valkey-server", "bin/redis-server"] {
-        copy_with_libraries(&server, root, place);
+    // Valkey's image has these names too. The server's name selects its function.
+    copy_with_libraries(&server, root, "bin/valkey-server");
+    for name in ["redis-server", "valkey-check-aof", "redis-check-aof"] {
+        std::os::unix::fs::symlink("valkey-server", root.join("bin").join(name)).expect("the directory is writable");
     }
-    for program in ["redis-cli", "sh", "sleep", "socat"] {
+    for program in ["redis-cli", "rm", "sh", "sleep", "socat"] {
         copy_with_libraries(&which(program), root, &format!("bin/{program}"));
     }
 }

@@ -29,7 +29,7 @@ The strategy Recreate {{ $cannot }}, or to a missing image: it stops all old pod
 {{- else if .Values.wrap.enabled -}}
 wrap.enabled {{ $cannot }}: the command runs only on the leader, so a rollout cannot try it first.
 {{- else if or .Values.app.readinessProbe .Values.app.startupProbe -}}
-{{- else if include "redleader.isBefore04" . -}}
+{{- else if include "redleader.isImageBefore" (dict "context" . "minor" 4) -}}
 image.tag {{ .Values.image.tag }} {{ $cannot }}: an image older than 0.4.0 may ignore appReady.detect.
 {{- else if has (include "redleader.detect" .) (list "" "on") -}}
 This release {{ $cannot }}: a rollout waits for the app only if it has a readiness probe, or a port and appReady.detect.

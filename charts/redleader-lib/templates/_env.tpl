@@ -58,7 +58,7 @@ duplicate names. (list VARIABLES…)
 
 {{/* An address without a host means all IPv4 and IPv6 addresses. Older images do not support that form. */}}
 {{- define "redleader.listen" -}}
-{{- if and (hasPrefix ":" .Values.listen) (include "redleader.isOlder" .) }}0.0.0.0{{ end }}{{ .Values.listen -}}
+{{- if and (hasPrefix ":" .Values.listen) (include "redleader.isImageBefore" (dict "context" . "minor" 3)) }}0.0.0.0{{ end }}{{ .Values.listen -}}
 {{- end -}}
 
 {{- define "redleader.port" -}}{{ regexFind "[0-9]+$" .Values.listen }}{{- end -}}

@@ -21,35 +21,27 @@ Applies the registry and digest from the values to an image: (dict "context" CON
 {{- include "redleader.imageOf" (dict "context" . "image" $image "digest" .Values.image.digest) -}}
 {{- end -}}
 
-{{/* True if the tag is 0.1 or 0.2, which lack features that these templates use. Users may pin an older tag. */}}
-{{- define "redleader.isOlder" -}}
-{{- if and (not .Values.image.digest) (regexMatch "^v?0\\.[12]\\." (toString .Values.image.tag)) }}true{{ end -}}
-{{- end -}}
-
-{{/* True if the image may lack Lease support and app detection. Only some images with the tag 0.3.0 have them. */}}
-{{- define "redleader.isBefore04" -}}
-{{- if and (not .Values.image.digest) (regexMatch `^v?0\.[123]([.-][^@]*)?$` (toString .Values.image.tag)) }}true{{ end -}}
-{{- end -}}
-
-{{/* True if the image lacks the proxy's drain timeout, startup check and routing delay. */}}
-{{- define "redleader.isBefore05" -}}
-{{- if and (not .Values.image.digest) (regexMatch `^v?0\.[1-4]([.-][^@]*)?$` (toString .Values.image.tag)) }}true{{ end -}}
-{{- end -}}
-
-{{/* True if the image lacks the liveness check, Kubernetes probes and the stop target `auto`. */}}
-{{- define "redleader.isBefore06" -}}
-{{- if and (not .Values.image.digest) (regexMatch `^v?0\.[1-5]([.-][^@]*)?$` (toString .Values.image.tag)) }}true{{ end -}}
-{{- end -}}
-
 {{/*
-True if the image lacks the readiness check and `--exit-on-failure`. A digest makes no difference here, because it
-usually pins the same version, whose checks must stay as they were.
+True if the image's tag names a release before 0.MINOR, with any suffix or digest. Every other tag counts as current,
+including 0.1, which was never released and is a usual tag for one's own build. (dict "context" CONTEXT "minor" MINOR)
+
+  0.3  added `wait --workload`, and addresses without a host
+  0.4  added the proxy, and is the first that always has the Lease and app detection
+  0.5  added the proxy's drain timeout, startup check and routing delay
+  0.6  added the liveness check, Kubernetes probes and the stop target `auto`
+  0.7  added the readiness check and `--exit-on-failure`
+  0.8  added `--revision` and the probes of app detection
 */}}
-{{- define "redleader.isBefore07" -}}
-{{- if regexMatch `^v?0\.[1-6]([.@-].*)?$` (toString .Values.image.tag) }}true{{ end -}}
+{{- define "redleader.isImageBefore" -}}
+  {{- $release := regexFind `^v?0\.[2-9]([.@_-]|$)` (toString .context.Values.image.tag) -}}
+  {{- if and $release (lt (regexFind "[2-9]" $release | atoi) .minor) -}}
+    true
+  {{- end -}}
 {{- end -}}
 
-{{/* True if the image lacks `--revision` and the probes of app detection. */}}
-{{- define "redleader.isBefore08" -}}
-{{- if regexMatch `^v?0\.[2-7]([.@-].*)?$` (toString .Values.image.tag) }}true{{ end -}}
+{{/* True if the image may lack the Lease or the proxy. Builds of 0.3.0 differ in that, so a digest is trusted. */}}
+{{- define "redleader.mayLackLeaseOrProxy" -}}
+  {{- if not (contains "@" (include "redleader.image" .)) -}}
+    {{- include "redleader.isImageBefore" (dict "context" . "minor" 4) -}}
+  {{- end -}}
 {{- end -}}

@@ -39,7 +39,7 @@ replace. An explicit `enabled: false` is no mistake. (dict "lease" VALUES "given
 {{- end -}}
 {{- if and .Values.lock (ne .Values.lock (include "redleader.lease" .)) -}}
 {{- fail "lock cannot be used with lease.enabled, where the lock has the name of its Lease: use lease.name" -}}
-{{- else if or (include "redleader.isOlder" .) (include "redleader.isBefore04" .) -}}
+{{- else if include "redleader.mayLackLeaseOrProxy" . -}}
 {{- /* An image that already runs on a Lease supports it, regardless of its tag. */ -}}
 {{- $running := include "redleader.running" . | fromJson -}}
 {{- if not (and ($running.contender).lease (has (include "redleader.image" .) $running.images)) -}}

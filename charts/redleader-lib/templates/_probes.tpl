@@ -11,7 +11,7 @@ startup check to hold requests.
 {{- if and .Values.proxy.enabled .Values.proxy.startupCheck -}}
 {{- else if .Values.app.startupProbe -}}
 startupProbe
-{{- else if and .Values.proxy.enabled .Values.app.readinessProbe (include "redleader.isBefore07" .) -}}
+{{- else if and .Values.proxy.enabled .Values.app.readinessProbe (include "redleader.isImageBefore" (dict "context" . "minor" 7)) -}}
 readinessProbe
 {{- end -}}
 {{- end -}}
@@ -23,7 +23,7 @@ readinessProbe
 {{- if .Values.app.livenessProbe -}}
 {{- $_ := set $checks "LIVENESS_CHECK" (include "redleader.wrappedProbe" (dict "context" . "key" "livenessProbe") | fromJson) -}}
 {{- end -}}
-{{- if and .Values.app.readinessProbe (not (include "redleader.isBefore07" .)) -}}
+{{- if and .Values.app.readinessProbe (not (include "redleader.isImageBefore" (dict "context" . "minor" 7))) -}}
 {{- $_ := set $checks "READINESS_CHECK" (include "redleader.wrappedProbe" (dict "context" . "key" "readinessProbe") | fromJson) -}}
 {{- end -}}
 {{- with $key := include "redleader.startupProbeKey" . -}}
@@ -169,11 +169,11 @@ of the ports that it may name. (dict "name" NAME "probe" PROBE "ports" PORTS)
 {{- $needs06 = append $needs06 (printf "app.%s with wrap.enabled" $key) -}}
 {{- end -}}
 {{- end -}}
-{{- if and $needs06 (include "redleader.isBefore06" .) -}}
+{{- if and $needs06 (include "redleader.isImageBefore" (dict "context" . "minor" 6)) -}}
 {{- fail (printf "%s needs redleader 0.6.0 or newer, and image.tag is %s: remove the tag or the value" (first $needs06) .Values.image.tag) -}}
-{{- else if and .Values.wrap.exitOnFailure (include "redleader.isBefore07" .) -}}
+{{- else if and .Values.wrap.exitOnFailure (include "redleader.isImageBefore" (dict "context" . "minor" 7)) -}}
 {{- fail (printf "wrap.exitOnFailure needs redleader 0.7.0 or newer, and image.tag is %s: remove the tag, or use wrap.onExit instead" .Values.image.tag) -}}
-{{- else if and .Values.wrap.stopTarget (include "redleader.isBefore04" .) -}}
+{{- else if and .Values.wrap.stopTarget (include "redleader.isImageBefore" (dict "context" . "minor" 4)) -}}
 {{- fail (printf "wrap.stopTarget needs redleader 0.4.0 or newer, and image.tag is %s: remove the tag or the value" .Values.image.tag) -}}
 {{- end -}}
 {{- end -}}
@@ -183,10 +183,10 @@ Rejects checks that the binary would reject or ignore, whichever value sets them
 `redleader.checkProgram`. (dict "context" CONTEXT "env" VARIABLES)
 */}}
 {{- define "redleader.checkAppChecks" -}}
-{{- $values := .context.Values -}}{{- $isOld := include "redleader.isBefore06" .context -}}
+{{- $values := .context.Values -}}{{- $isOld := include "redleader.isImageBefore" (dict "context" .context "minor" 6) -}}
 {{- $tooOld := printf "needs redleader 0.6.0 or newer, and image.tag is %v: remove the tag or the value" $values.image.tag -}}
 {{- if and $isOld (eq (get .env "STOP_TARGET") "auto") }}{{ fail (print "REDLEADER_STOP_TARGET auto " $tooOld) }}{{ end -}}
-{{- range $variable := ternary (list "EXIT_ON_FAILURE" "READINESS_CHECK" "PROXY_FORWARDED_FOR") list (include "redleader.isBefore07" .context | eq "true") -}}
+{{- range $variable := ternary (list "EXIT_ON_FAILURE" "READINESS_CHECK" "PROXY_FORWARDED_FOR") list (include "redleader.isImageBefore" (dict "context" .context "minor" 7) | eq "true") -}}
 {{- if not (has (get $.env $variable) (list "" "false")) -}}
 {{- fail (printf "REDLEADER_%s needs redleader 0.7.0 or newer, and image.tag is %v: remove the tag or the value" $variable $values.image.tag) -}}
 {{- end -}}
@@ -230,7 +230,7 @@ Rejects checks that the binary would reject or ignore, whichever value sets them
 {{- $notes := list (include "redleader.sidecarProbeNote" .) | compact -}}
 {{- $overridden := list -}}
 {{- range concat (.Values.extraEnv | default list) (.Values.app.env | default list) }}{{ $overridden = append $overridden .name }}{{ end -}}
-{{- $startupKey := include "redleader.startupProbeKey" . -}}{{- $isOld := include "redleader.isBefore07" . -}}
+{{- $startupKey := include "redleader.startupProbeKey" . -}}{{- $isOld := include "redleader.isImageBefore" (dict "context" . "minor" 7) -}}
 {{- $variables := dict "livenessProbe" "LIVENESS_CHECK" "startupProbe" "PROXY_STARTUP_CHECK" "readinessProbe" (ternary "READINESS_CHECK" "PROXY_STARTUP_CHECK" (empty $isOld)) -}}
 {{- range $key, $probe := ternary (pick .Values.app "livenessProbe" "startupProbe" "readinessProbe") dict .Values.wrap.enabled -}}
 {{- $variable := print "REDLEADER_" (get $variables $key) -}}

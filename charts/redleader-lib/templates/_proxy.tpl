@@ -158,7 +158,7 @@ spec:
 {{- fail "proxy.enabled needs a port to forward requests to: set app.port or app.ports, with at least one port that does not have proxy: none" -}}
 {{- else if ne (include "redleader.mode" .) "label" -}}
 {{- fail (printf "proxy.enabled cannot be used in mode %s, where the Service has no endpoint during a handover: set mode=label" (include "redleader.mode" .)) -}}
-{{- else if or (include "redleader.isOlder" .) (include "redleader.isBefore04" .) -}}
+{{- else if include "redleader.mayLackLeaseOrProxy" . -}}
 {{- fail (printf "proxy.enabled needs redleader 0.4.0 or newer, and image.tag is %s: remove the tag, or set image.digest if this image has --proxy" .Values.image.tag) -}}
 {{- else if eq (include "redleader.port" . | atoi | toString) $peer -}}
 {{- fail (printf "listen uses port %s, which is the peer port with proxy.enabled: set listen to another one, such as :9799" $peer) -}}
@@ -170,7 +170,7 @@ spec:
 {{- fail "service.spec.clusterIP None cannot be used with proxy.enabled, because clients of a headless Service connect to the app's own port: leave it out" -}}
 {{- end -}}
 {{- range $key := list "drainTimeout" "routingDelay" "startupCheck" -}}
-{{- if and (get $.Values.proxy $key) (include "redleader.isBefore05" $) -}}
+{{- if and (get $.Values.proxy $key) (include "redleader.isImageBefore" (dict "context" $ "minor" 5)) -}}
 {{- fail (printf "proxy.%s needs redleader 0.5.0 or newer, and image.tag is %s: remove the tag or the value" $key $.Values.image.tag) -}}
 {{- end -}}
 {{- end -}}

@@ -20,7 +20,9 @@
 {{- if .Values.publish.events }}
 - {name: REDLEADER_KUBE_EVENTS, value: "on"}
 {{- end }}
-{{- if .Values.publish.deletionCost }}
+{{- /* The label already has the RBAC permissions that the deletion cost needs, so that is its default. */}}
+{{- $cost := .Values.publish.deletionCost }}
+{{- if ternary (include "redleader.publishesLabel" .) $cost (kindIs "invalid" $cost) }}
 - {name: REDLEADER_KUBE_DELETION_COST, value: "on"}
 {{- end }}
 {{- end -}}

@@ -15,7 +15,7 @@ which lists the values that it cannot run.
     {{- range $key, $variable := dict "startupProbe" "APP_STARTUP_PROBE" "readinessProbe" "APP_READINESS_PROBE" -}}
       {{- with get $.Values.app $key -}}
         {{- $probe := include "redleader.sidecarProbe" (dict "context" $ "probe" .) -}}
-        {{- if and $probe (not (include "redleader.isBefore08" $)) -}}
+        {{- if and $probe (not (include "redleader.isImageBefore" (dict "context" $ "minor" 8))) -}}
           {{- $_ := set $checks $variable (fromJson $probe) -}}
         {{- else -}}
           {{- $unsupported = append $unsupported (print "app." $key) -}}

@@ -182,8 +182,6 @@ variable can only be resolved in the pod.
 {{- define "redleader.deriveValues" -}}
 {{- $_ := set . "ttl" (.ttl | default (ternary "15s" "8s" .lease.enabled)) -}}
 {{- if and (kindIs "invalid" .terminationGracePeriodSeconds) (not .proxy.enabled) }}{{ $_ := set . "terminationGracePeriodSeconds" (ternary 40 30 .lease.enabled) }}{{ end -}}
-{{- /* The proxy's mode `label` already has the RBAC permissions that the deletion cost needs. */ -}}
-{{- if kindIs "invalid" .publish.deletionCost }}{{ $_ := set .publish "deletionCost" .proxy.enabled }}{{ end -}}
 {{- if .autoscaled }}{{ $_ := unset . "replicas" }}{{ end -}}
 {{- range $context := ternary (list .securityContext .nodes.podSecurityContext) list .openshift | compact -}}
 {{- range list "runAsUser" "runAsGroup" "fsGroup" }}{{ if has (get $context . | int) (list 999 65532) }}{{ $_ := unset $context . }}{{ end }}{{ end -}}

@@ -103,7 +103,7 @@ volumeMounts: {{- . | nindent 2 }}
 
 {{/* True if `redleader wait` can ask the API server whether the leader is Ready and belongs to this revision. */}}
 {{- define "redleader.asksForWorkload" -}}
-{{- if and .Values.rbac.create (not (include "redleader.isOlder" .)) }}true{{ end -}}
+{{- if and .Values.rbac.create (not (include "redleader.isImageBefore" (dict "context" . "minor" 3))) }}true{{ end -}}
 {{- end -}}
 
 {{/*
@@ -123,7 +123,8 @@ leader is accepted.
 {{- end -}}
 
 {{- define "redleader.waitRules" -}}
-- {apiGroups: [""], resources: [pods], verbs: [get]}
+{{- /* `list` only explains a stuck rollout. An installer that may not list pods has to set allReplicasStopped. */ -}}
+- {apiGroups: [""], resources: [pods], verbs: [get{{ if not .Values.allReplicasStopped }}, list{{ end }}]}
 - {apiGroups: [apps], resources: [replicasets], verbs: [get]}
 - {apiGroups: [apps], resources: [deployments], resourceNames: [{{ include "redleader.fullname" . | quote }}], verbs: [get]}
 {{- with include "redleader.lease" . }}

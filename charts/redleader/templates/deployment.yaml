@@ -11,8 +11,8 @@ spec:
   {{- with $replicas }}
   replicas: {{ . }}
   {{- end }}
-  {{- with .Values.revisionHistoryLimit }}
-  revisionHistoryLimit: {{ int64 . }}
+  {{- if not (kindIs "invalid" .Values.revisionHistoryLimit) }}
+  revisionHistoryLimit: {{ int64 .Values.revisionHistoryLimit }}
   {{- end }}
   {{- with include "redleader.rollout" . | trim }}
   {{- . | nindent 2 }}

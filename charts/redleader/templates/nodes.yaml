@@ -7,12 +7,24 @@
 {{- if and (not .Values.nodes.persistence.enabled) (ge (int .Values.nodes.count) 3) -}}
 {{- $podAnnotations = include "redleader.safeToEvict" (dict "context" . "values" .Values.nodes "volumes" (list "data")) | fromYaml -}}
 {{- end -}}
-{{- if not .Values.nodes.existingSecret }}
+{{- $existing := dict -}}
+{{- if eq (include "redleader.passwordSecret" .) $name -}}
+  {{- $existing = lookup "v1" "Secret" .Release.Namespace $name | default dict -}}
+{{- end -}}
+{{- /* nodes.existingSecret may name the generated Secret, which Helm would delete if it were no longer rendered. */ -}}
+{{- $isOfRelease := eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $existing) .Release.Name -}}
+{{- $isOfChart := eq (dig "metadata" "labels" "app.kubernetes.io/name" "" $existing) (get $selector "app.kubernetes.io/name") -}}
+{{- /* CRI-O can reject an image that names no registry. A user's own image may rely on a search list, and stays. */ -}}
+{{- $image := .Values.nodes.image -}}
+{{- $defaultImage := (.Files.Get "values.rules.yaml" | fromYaml).defaults.nodes.image -}}
+{{- if and (eq $image $defaultImage) (not .Values.global.imageRegistry) -}}
+  {{- $image = print "docker.io/" $image -}}
+{{- end -}}
+{{- if or (not .Values.nodes.existingSecret) (and $isOfRelease $isOfChart) }}
 apiVersion: v1
 kind: Secret
 metadata: {{- $metadata | nindent 2 }}
 data:
-  {{- $existing := lookup "v1" "Secret" .Release.Namespace $name | default dict }}
   password: {{ dig "data" "password" (randAlphaNum 32 | b64enc) $existing | quote }}
 ---
 {{- end }}
@@ -34,6 +46,17 @@ data:
         exit 64
         ;;
     esac
+    {{- if not .Values.nodes.persistence.enabled }}
+    # An emptyDir outlives a reboot, and the server does not start with a file that a power cut has damaged. The file has
+    # the largest fencing token, so it is discarded only if it cannot be repaired. Redis 6.2 has no manifest.
+    check={{ trimSuffix "-server" .Values.nodes.command }}-check-aof
+    for file in /data/appendonlydir/appendonly.aof.manifest /data/appendonly.aof; do
+        if [ -e "$file" ] && command -v "$check" >/dev/null && ! echo y | "$check" --fix "$file"; then
+            echo "the append-only file cannot be repaired: starting without data" >&2
+            rm -rf /data/appendonlydir /data/appendonly.aof
+        fi
+    done
+    {{- end }}
     exec {{ .Values.nodes.command }} - <<END
     bind * -::*
     port 6379
@@ -90,7 +113,7 @@ spec:
       {{- include "redleader.spread" (dict "values" .Values.nodes "selector" $selector "hosts" .Values.nodes.spread) | trim | nindent 6 }}
       containers:
         - name: node
-          image: {{ include "redleader.imageOf" (dict "context" . "image" .Values.nodes.image "digest" .Values.nodes.imageDigest) | quote }}
+          image: {{ include "redleader.imageOf" (dict "context" . "image" $image "digest" .Values.nodes.imageDigest) | quote }}
           {{- with .Values.nodes.imagePullPolicy }}
           imagePullPolicy: {{ . }}
           {{- end }}

@@ -12,7 +12,7 @@ use crate::program::commands::query::LockReader;
 use crate::program::commands::{CommandOutput, rbac};
 use crate::program::config::{Output, WaitConfig, WaitFor};
 use crate::program::http::report::{HolderKind, Quorum, describe};
-use crate::program::kubernetes::Workload;
+use crate::program::kubernetes::{NotRolledOut, Obstacle, Workload};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::lines::Lines;
 use crate::program::output::log;
@@ -54,21 +54,23 @@ impl Pods {
 
     /// Returns the reason why the holder, if any, is not the awaited leader. `asked` is the time at which the nodes
     /// were queried.
-    async fn missing(&mut self, nodes: &Observation, queried_at: Moment) -> Option<String> {
+    async fn missing(&mut self, nodes: &Observation, queried_at: Moment) -> Option<NotRolledOut> {
         let holder = nodes.holder()?;
-        let Some(identity) = holder.owner.identity() else { return Some(format!("{} has the lock", holder.name())) };
+        let Some(identity) = holder.owner.identity() else {
+            return Some(NotRolledOut::other(format!("{} has the lock", holder.name())));
+        };
         let obstacle = match self.workload.missing(&self.api, identity).await {
             Ok(obstacle) => obstacle?,
-            Err(err) => return Some(err.to_string()),
+            Err(err) => return Some(NotRolledOut::other(err.to_string())),
         };
-        if !obstacle.is_elsewhere {
-            return Some(obstacle.reason);
+        if obstacle.kind != Obstacle::HolderElsewhere {
+            return Some(obstacle);
         }
         // The key of a deleted pod is indistinguishable from that of a leader elsewhere, except that it expires.
         self.outside_holder.take_if(|(owner, _)| *owner != holder.owner);
         let (_, until) = self.outside_holder.get_or_insert((holder.owner, clock::now() + holder.left + MAX_PERIOD));
-        (queried_at < *until)
-            .then(|| format!("{}: it counts as a leader elsewhere if it extends the lock", obstacle.reason))
+        let reason = format!("{}: it counts as a leader elsewhere if it extends the lock", obstacle.reason);
+        (queried_at < *until).then_some(NotRolledOut { reason, ..obstacle })
     }
 }
 
@@ -76,7 +78,7 @@ impl Pods {
 struct PollResult {
     nodes: Observation,
     /// The reason why the holder is not the awaited leader.
-    missing: Option<String>,
+    missing: Option<NotRolledOut>,
 }
 
 impl PollResult {
@@ -147,7 +149,8 @@ enum Reason {
 impl Reason {
     fn new(what: WaitFor, PollResult { nodes: seen, missing }: &PollResult) -> Self {
         if what == WaitFor::Leader {
-            return missing.clone().map_or_else(|| Self::NoLeader(seen.no_leader()), Self::Other);
+            let reason = missing.as_ref().map(|missing| missing.reason.clone());
+            return reason.map_or_else(|| Self::NoLeader(seen.no_leader()), Self::Other);
         }
         let errors = seen.nodes.iter().filter_map(|node| Some((node, node.error?)));
         let errors = errors.map(|(node, kind)| format!("; {}: {} ({})", node.node, kind.as_str(), kind.advice()));
@@ -170,7 +173,9 @@ impl std::fmt::Display for Reason {
 fn text(what: WaitFor, timeout: Duration, seen: &PollResult) -> String {
     if !is_met(what, seen) {
         let timeout = humantime::format_duration(timeout);
-        return format!("no {} within {timeout}: {}", condition_name(what), Reason::new(what, seen));
+        let has_old_leader = seen.missing.as_ref().is_some_and(|missing| missing.kind == Obstacle::NewPodNotReady);
+        let awaited = if has_old_leader { "new leader" } else { condition_name(what) };
+        return format!("no {awaited} within {timeout}: {}", Reason::new(what, seen));
     }
     match what {
         WaitFor::Leader => format!("leader: {}", seen.nodes.summary()),

@@ -41,8 +41,9 @@ pub(super) fn live(endpoints: &Endpoints) -> Response {
 }
 
 /// Serves `/routez`: 503 if the pod may be labelled as the leader while this replica does not lead, and 200 otherwise.
-/// This keeps label-based routing correct even when the label cannot be updated. A standby also returns 503 while its
-/// app is starting, so that a rollout waits, and with the proxy while it could not forward a request.
+/// This keeps label-based routing correct even when the label cannot be updated. A standby also returns 503 until it
+/// has reached a quorum and its app has started, so that a rollout waits, and with the proxy while it could not forward
+/// a request.
 pub(super) fn routed(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
     let may_be_labelled = endpoints.routing.as_ref().map(Routing::may_be_labelled);
@@ -67,6 +68,10 @@ pub(super) fn routed(endpoints: &Endpoints) -> Response {
         ),
         None => line(StatusCode::OK, "this replica may receive requests"),
         Some(_) if leads => line(StatusCode::OK, endpoints.watch.reason(&leadership, now)),
+        Some(_) if leadership.quorum_seen.is_none() => line(
+            StatusCode::SERVICE_UNAVAILABLE,
+            format_args!("the backend has not been reached yet; {}", endpoints.watch.reason(&leadership, now)),
+        ),
         Some(false) if endpoints.routing.as_ref().is_some_and(Routing::awaits_app) => {
             line(StatusCode::SERVICE_UNAVAILABLE, "waiting for the app to start (--app-detect)")
         }

@@ -89,6 +89,11 @@ impl Container {
 }
 
 impl PodSpec {
+    /// Returns the images of all containers.
+    pub(super) fn images(&self) -> impl Iterator<Item = &str> {
+        self.containers.iter().chain(&self.init_containers).map(|container| container.image.as_str())
+    }
+
     /// Returns the app's containers, except those that have completed. Init containers are included, because they may
     /// wait for leadership. Native sidecars, such as a service mesh proxy, are excluded.
     pub(super) fn app(&self, statuses: &[&ContainerStatus]) -> Vec<AppContainer> {

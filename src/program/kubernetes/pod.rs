@@ -102,10 +102,18 @@ impl Pod {
         self.spec.app(&statuses.collect::<Vec<_>>())
     }
 
-    /// Returns the kubelet's explanation for each waiting container.
-    pub(super) fn obstacles(&self) -> impl Iterator<Item = String> {
+    /// Returns the images of the pod's containers, separated by commas.
+    pub(super) fn images(&self) -> String {
+        Vec::from_iter(self.spec.images()).join(", ")
+    }
+
+    /// Describes a pod that is not Ready, with the explanations of the scheduler and the kubelet.
+    pub(super) fn describe_not_ready(&self) -> String {
+        let explains = |condition: &&PodCondition| ["PodScheduled", "Ready"].contains(&condition.type_.as_str());
+        let messages = self.status.conditions.iter().filter(explains).filter_map(|condition| condition.message.clone());
         let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
-        statuses.filter_map(ContainerStatus::obstacle)
+        let details: Vec<String> = messages.chain(statuses.filter_map(ContainerStatus::obstacle)).collect();
+        if details.is_empty() { "not Ready".to_owned() } else { format!("not Ready: {}", details.join("; ")) }
     }
 
     /// Returns true if a container other than an init container has restarted.

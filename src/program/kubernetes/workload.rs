@@ -6,9 +6,10 @@ use std::time::{Duration, SystemTime};
 
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStrategy, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde::Deserialize;
+use tracing::debug;
 
 use super::pod::Pod;
 use crate::api_server::client::{Api, REQUEST_LIMIT};
@@ -19,6 +20,8 @@ use crate::api_server::permission::{self, Permission};
 
 /// The annotation with the revision of a Deployment, and of each of its ReplicaSets.
 const REVISION: &str = "deployment.kubernetes.io/revision";
+/// The label with the revision of a Deployment's pod.
+const TEMPLATE_HASH: &str = "pod-template-hash";
 /// The label with the revision of a StatefulSet's pod.
 const REVISION_HASH: &str = "controller-revision-hash";
 /// The time that a pod must stay Ready after a container restart. A crash-looping app is briefly Ready after each one.
@@ -57,8 +60,23 @@ impl fmt::Display for Workload {
 pub(crate) struct NotRolledOut {
     /// A one-line description.
     pub(crate) reason: String,
-    /// True if the holder belongs to another workload or cluster, and this workload is fully rolled out.
-    pub(crate) is_elsewhere: bool,
+    pub(crate) kind: Obstacle,
+}
+
+/// The cases of [`NotRolledOut`] that `wait` treats differently.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    /// The holder belongs to another workload or cluster, and this workload is fully rolled out.
+    HolderElsewhere,
+    /// The old leader still serves, because a new pod is not Ready.
+    NewPodNotReady,
+    Other,
+}
+
+impl NotRolledOut {
+    pub(crate) const fn other(reason: String) -> Self {
+        Self { reason, kind: Obstacle::Other }
+    }
 }
 
 /// The parts of a Deployment or StatefulSet that are read.
@@ -76,6 +94,7 @@ struct Spec {
     paused: bool,
     min_ready_seconds: u32,
     strategy: DeploymentStrategy,
+    selector: LabelSelector,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -144,23 +163,24 @@ impl Workload {
 
     async fn check_holder(&self, api: &Api, holder: &str) -> Result<Option<NotRolledOut>, Failure> {
         let namespace = api.namespace();
-        let obstacle = |reason| NotRolledOut { reason, is_elsewhere: false };
         let workload: Option<Controller> = match self.kind {
             WorkloadKind::Deployment => api.objects::<Deployment>(Some(namespace)).find(&self.name).await?,
             WorkloadKind::StatefulSet => api.objects::<StatefulSet>(Some(namespace)).find(&self.name).await?,
         };
         let Some(workload) = workload else {
-            return Ok(Some(obstacle(format!("there is no {self} in namespace {namespace}"))));
+            return Ok(Some(NotRolledOut::other(format!("there is no {self} in namespace {namespace}"))));
         };
         if workload.status.observed_generation < workload.metadata.generation.unwrap_or_default() {
-            return Ok(Some(obstacle(format!("Kubernetes has not yet processed the last change of {self}"))));
+            return Ok(Some(NotRolledOut::other(format!(
+                "Kubernetes has not yet processed the last change of {self}"
+            ))));
         }
         let outside_workload = |location: String| {
             let is_elsewhere = workload.is_rolled_out();
             let rollout = if is_elsewhere { "" } else { ", and the rollout is not complete" };
             Ok(Some(NotRolledOut {
                 reason: format!("the holder {holder} is not a pod {location}{rollout}"),
-                is_elsewhere,
+                kind: if is_elsewhere { Obstacle::HolderElsewhere } else { Obstacle::Other },
             }))
         };
         let pod = if is_object_name(holder) {
@@ -178,19 +198,15 @@ impl Workload {
         if owned.and_then(Pod::controller).map(|owner| &owner.uid) != workload.metadata.uid.as_ref() {
             return outside_workload(format!("of {self}"));
         }
-        Ok(self.obstacle(&workload, (holder, &pod), set.as_ref(), crate::wall_clock::now()).map(obstacle))
+        if !self.is_newest(&workload, &pod, set.as_ref()) {
+            return Ok(Some(self.explain_older(api, &workload, holder, &pod).await));
+        }
+        Ok(unavailable(&workload, holder, &pod, crate::wall_clock::now()).map(NotRolledOut::other))
     }
 
-    /// Checks the revision and readiness of a pod of this workload. `set` is the ReplicaSet that controls the pod.
-    fn obstacle(
-        &self,
-        workload: &Controller,
-        (holder, pod): (&str, &Pod),
-        set: Option<&Pod>,
-        now: SystemTime,
-    ) -> Option<String> {
-        let paused = if workload.spec.paused { ", and the rollout is paused" } else { "" };
-        let is_newest = match self.kind {
+    /// Returns true if a pod of this workload has its latest revision. `set` is the ReplicaSet that controls the pod.
+    fn is_newest(&self, workload: &Controller, pod: &Pod, set: Option<&Pod>) -> bool {
+        match self.kind {
             WorkloadKind::Deployment => {
                 let revision = workload.metadata.annotations.as_ref().and_then(|all| all.get(REVISION));
                 // A change made while the rollout is paused has no ReplicaSet or revision yet.
@@ -198,30 +214,63 @@ impl Workload {
                 is_rolled_out && set.and_then(|set| set.annotation(REVISION)) == revision
             }
             WorkloadKind::StatefulSet => pod.label(REVISION_HASH) == Some(&workload.status.update_revision),
-        };
-        if !is_newest {
-            let mut reason = format!("the holder {holder} is of an older revision of {self}{paused}");
-            if workload.awaits_handover() {
-                let resign = format!("kubectl exec {holder} -c redleader -- /redleader resign");
-                reason += &format!("; if it does not hand over although a new pod's app is ready, run `{resign}`");
-            }
-            return Some(reason);
         }
-        if pod.is_deleted() {
-            return Some(format!("the holder {holder} is being deleted"));
-        }
-        let Some(ready) = pod.ready().filter(|ready| ready.status == "True") else {
-            let details = pod.ready().and_then(|ready| ready.message.clone());
-            let details = details.into_iter().chain(pod.obstacles()).collect::<Vec<_>>().join("; ");
-            let separator = if details.is_empty() { "" } else { ": " };
-            return Some(format!("the holder {holder} is not Ready{separator}{details}"));
-        };
-        let min_ready = if pod.has_restarted() { MIN_READY_TIME } else { Duration::ZERO };
-        let min_ready = min_ready.max(Duration::from_secs(workload.spec.min_ready_seconds.into()));
-        let since = ready.last_transition_time.as_ref().map(|time| time.0);
-        if since.is_some_and(|since| since > timestamp(now - min_ready)) && !min_ready.is_zero() {
-            return Some(format!("the holder {holder} has been Ready for less than {} s", min_ready.as_secs()));
-        }
-        None
     }
+
+    /// Explains why a pod of an older revision still holds the lock.
+    async fn explain_older(&self, api: &Api, workload: &Controller, holder: &str, pod: &Pod) -> NotRolledOut {
+        let mut found = NotRolledOut::other(format!("the holder {holder} is of an older revision of {self}"));
+        if workload.spec.paused {
+            found.reason += ", and the rollout is paused";
+            return found;
+        }
+
+        if let Some(new) = self.unready_new_pod(api, workload, pod).await {
+            if pod.is_ready() {
+                found.reason += ", and still serves";
+                found.kind = Obstacle::NewPodNotReady;
+            }
+            let name = new.metadata.name.as_deref().unwrap_or_default();
+            found.reason += &format!("; the new pod {name} ({}) is {}", new.images(), new.describe_not_ready());
+        }
+
+        if workload.awaits_handover() {
+            let resign = format!("kubectl exec {holder} -c redleader -- /redleader resign");
+            found.reason += &format!("; if a new pod's app is ready and no handover follows, run `{resign}`");
+        }
+        found
+    }
+
+    /// Returns the latest pod that is not Ready, and has another revision than `old`.
+    async fn unready_new_pod(&self, api: &Api, workload: &Controller, old: &Pod) -> Option<Pod> {
+        let revision = if self.kind == WorkloadKind::Deployment { TEMPLATE_HASH } else { REVISION_HASH };
+        let mut selector = format!("{revision},{revision}!={}", old.label(revision)?);
+        for (key, value) in workload.spec.selector.match_labels.as_ref()? {
+            selector += &format!(",{key}={value}");
+        }
+
+        // The result only explains the wait, so the permission to list pods is optional.
+        let pods = api.objects::<v1::Pod>(Some(api.namespace())).list::<Pod>(&selector).await;
+        let pods = pods.inspect_err(|err| debug!(%err, "cannot list the new pods")).ok()?;
+        let unready = pods.into_iter().filter(|pod| !pod.is_ready() && !pod.is_deleted());
+        unready.max_by_key(|pod| pod.metadata.creation_timestamp.clone())
+    }
+}
+
+/// Returns the reason why the holder's pod is not available, or `None` if it is.
+fn unavailable(workload: &Controller, holder: &str, pod: &Pod, now: SystemTime) -> Option<String> {
+    if pod.is_deleted() {
+        return Some(format!("the holder {holder} is being deleted"));
+    }
+    let Some(ready) = pod.ready().filter(|ready| ready.status == "True") else {
+        return Some(format!("the holder {holder} is {}", pod.describe_not_ready()));
+    };
+
+    let min_ready = if pod.has_restarted() { MIN_READY_TIME } else { Duration::ZERO };
+    let min_ready = min_ready.max(Duration::from_secs(workload.spec.min_ready_seconds.into()));
+    let since = ready.last_transition_time.as_ref().map(|time| time.0);
+    if since.is_some_and(|since| since > timestamp(now - min_ready)) && !min_ready.is_zero() {
+        return Some(format!("the holder {holder} has been Ready for less than {} s", min_ready.as_secs()));
+    }
+    None
 }

@@ -290,6 +290,7 @@ const NODE_LOST: &str = "loss of the leader's node";
 
 /// The Kubernetes node that fails, and the surviving one, which runs everything that the releases depend on.
 pub const LOST: &str = "node2";
+pub const SURVIVOR: &str = "node1";
 pub const ON_SURVIVOR: &str = "nodes.nodeSelector.kubernetes\\.io/hostname=node1";
 
 /// Places one replica on each Kubernetes node.

@@ -166,7 +166,7 @@ fn settings(cluster: &Cluster) {
         accepted(cluster, NAMESPACE, "tests/fixtures/own-chart", &[OWN, &ALL.replace("proxy.", "redleader.proxy.")]);
     assert_eq!(variables(&own), ["1500ms", "/-/ready", "0s", "on"]);
     assert_eq!(variables(&main(ALL)), variables(&own));
-    assert_eq!(variables(&main(&format!("{ALL},proxy.enabled=false"))), ["unset"; 4]);
+    assert_eq!(variables(&main(&format!("{ALL},proxy.enabled=false"))), ["unset", "unset", "unset", "on"]);
 
     let default = main("image.tag=0.4.0");
     let without_cost = main("publish.deletionCost=false");

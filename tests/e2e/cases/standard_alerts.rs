@@ -1,8 +1,8 @@
 //! Checks how common deployment tools and standard cluster alerts treat the chart's defaults.
 
 mod documented;
-mod kube_state;
-mod replay;
+pub mod kube_state;
+pub mod replay;
 
 use std::collections::BTreeSet;
 use std::path::Path;

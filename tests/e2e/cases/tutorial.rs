@@ -183,7 +183,7 @@ fn with_test_images(release: &Release<'_>, commands: &str) -> String {
 }
 
 /// Runs commands in a shell. Returns true if they succeeded, and both output streams.
-fn paste(cluster: &Cluster, directory: &Path, script: &str) -> (bool, String) {
+pub fn paste(cluster: &Cluster, directory: &Path, script: &str) -> (bool, String) {
     let output = sh(cluster, directory, script).output().expect("sh is there");
     (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
 }

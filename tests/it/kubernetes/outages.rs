@@ -291,3 +291,23 @@ fn routez_is_503_while_a_standby_may_be_labelled_fake() {
     let_time_pass("the leadership continues", Duration::from_millis(100));
     assert_eq!(routez(&a), 200);
 }
+
+#[test]
+#[ignore = "needs a mount namespace: make test"]
+fn routez_is_503_until_a_quorum_has_answered_once_fake() {
+    let kubernetes = FakeKubernetes::start();
+    let nodes = Servers::start(3);
+    nodes.iter().skip(1).for_each(test_support::Server::stop);
+    let labelled = start(&kubernetes, &nodes, "first-quorum", "a", &["--kube-label", "--quarantine=1h"]);
+    let unlabelled = start(&kubernetes, &nodes, "first-quorum", "b", &["--quarantine=1h"]);
+    eventually("the label is published", SOON, || (kubernetes.role("a") == "standby").then_some(()));
+    stays_true("/routez returns 503", Duration::from_secs(1), || routez(&labelled) == 503);
+    assert_eq!(routez(&unlabelled), 200);
+
+    nodes[1].cont();
+    eventually("a quorum in quarantine is enough", SOON, || (routez(&labelled) == 200).then_some(()));
+
+    nodes[1].stop();
+    eventually("the quorum is lost", RECOVERY, || (labelled.get("/healthz").ok()?.status == 503).then_some(()));
+    assert_eq!(routez(&labelled), 200);
+}

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::server::import_image;
 use super::shell::{APP, Shell, commands};
 use crate::cases::events::LOST;
+pub use crate::cases::events::SURVIVOR;
 use crate::cases::recipes::volume;
 use crate::cluster::Cluster;
 use crate::pod::{self, name};
@@ -15,7 +16,6 @@ use crate::pooled_client::Client;
 use crate::release::{LONG, Release};
 use test_support::wait::{eventually, let_time_pass};
 
-pub const SURVIVOR: &str = "node1";
 /// The taint with which an administrator fences a lost Kubernetes node.
 pub const FENCE: &str = "node.kubernetes.io/out-of-service";
 /// Longer than the six minutes after which Kubernetes replaces a pod on a lost node.

@@ -117,7 +117,7 @@ fn backs_off(trial: &Trial<'_>) {
     assert!(transitions <= 2 * (window().as_secs() / TTL.as_secs() + 2), "{transitions} transitions");
 }
 
-/// Checks the outage tolerance in docs/guides/lease-backend.md. The documented lengths are one second below what the
+/// Checks the outage tolerance in docs/concepts/timing.md. The documented lengths are one second below what the
 /// timers allow on an idle host. MARGINS_MS holds other margins, separated by commas.
 pub fn tolerance(cluster: &Cluster) {
     let margins = setting("MARGINS_MS").unwrap_or_else(|| "1000".to_owned());

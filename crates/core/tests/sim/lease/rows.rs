@@ -510,15 +510,19 @@ fn the_outage_tolerance_holds_at_every_phase_and_is_tight() {
     }
 }
 
-/// Checks the guide's table. A real host needs time to reconnect, so the outages here are one second longer.
+/// Checks the manual's table. A real host needs time to reconnect, so the outages here are one second longer.
 #[test]
 fn a_leader_survives_each_documented_outage_with_a_second_to_spare() {
-    const GUIDE: &str = include_str!("../../../../../docs/guides/lease-backend.md");
+    const PAGE: &str = include_str!("../../../../../docs/concepts/timing.md");
     let seconds = |cell: &str| Some(Duration::from_secs_f64(cell.trim().strip_suffix(" s")?.parse().ok()?));
-    let parse = |line: &str| <[Duration; 3]>::try_from(Vec::from_iter(line.split('|').filter_map(seconds))).ok();
-    let table = Vec::from_iter(GUIDE.lines().filter_map(parse));
-    assert!(!table.is_empty(), "the guide has no table of outages");
-    for [ttl, grace, documented] in table {
+    let cell = |row: &str, from_end: usize| {
+        let line = PAGE.lines().find(|line| line.starts_with(row)).expect("the table has the row");
+        line.rsplit('|').filter_map(seconds).nth(from_end).expect("the row has times")
+    };
+    // The last two columns are those of a Lease, whose guide has one more example.
+    let columns = [0, 1].map(|from_end| ["| TTL | `", "| Grace |", "| **Outage"].map(|row| cell(row, from_end)));
+    let example = [60.0, 7.5, 33.0].map(Duration::from_secs_f64);
+    for [ttl, grace, documented] in columns.into_iter().chain([example]) {
         let timers = Timers { ttl: micros(ttl), round_trip: 2 * MILLISECOND };
         let mut config = timers.config();
         config.grace = Some(grace);

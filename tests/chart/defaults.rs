@@ -1,0 +1,129 @@
+//! Checks the defaults that depend on other values, and the warnings in the notes.
+
+use serde_json::{Value, json};
+
+use crate::compatibility::{MAIN, OWN, render};
+use crate::probes;
+
+const APP: &str = "app.image=web,app.port=8080";
+
+/// Returns the notes of a wrapped app with these further values.
+fn notes(values: &Value) -> String {
+    probes::render(MAIN, &[values]).unwrap().split_once("\nNOTES:\n").unwrap().1.to_owned()
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn only_the_default_redis_image_names_docker_hub() {
+    for (value, image) in [
+        (APP, "docker.io/valkey/valkey:"),
+        ("global.imageRegistry=mirror.example", "mirror.example/valkey/valkey:"),
+        ("nodes.image=redis:8", "redis:8"),
+    ] {
+        let manifest = render(MAIN, &[value]).unwrap();
+        assert!(manifest.contains(&format!("image: \"{image}")), "{value}: {manifest}");
+        assert_eq!(manifest.matches("docker.io").count(), image.matches("docker.io").count(), "{value}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_deletion_cost_follows_the_role_label_unless_it_is_set() {
+    for chart in [MAIN, OWN] {
+        for (values, is_on) in [
+            ("mode=label", true),
+            ("mode=label,publish.deletionCost=false", false),
+            ("mode=gate", false),
+            ("mode=readiness,publish.label=true", true),
+            ("mode=readiness,publish.deletionCost=true", true),
+        ] {
+            assert_eq!(render(chart, &[values]).unwrap().contains("KUBE_DELETION_COST"), is_on, "{chart}: {values}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn every_feature_reads_the_version_of_an_image_in_the_same_way() {
+    let digest = format!("sha256:{}", "0".repeat(64));
+    let objects = |tag: &str| render(MAIN, &[APP, &format!("image.tag={tag}")]).unwrap().matches(" kind: ").count();
+    assert_eq!(objects("0.1.0"), objects("latest"));
+    assert!(objects("0.2.0") < objects("0.3.0"));
+
+    for (minor, feature) in [
+        (5, "proxy.enabled=true,proxy.drainTimeout=1s"),
+        (6, "wrap.enabled=true,app.command={a},wrap.stopTarget=auto"),
+        (7, "wrap.enabled=true,app.command={a},wrap.exitOnFailure=true"),
+        (8, "mode=gate,rolloutHandover=true"),
+    ] {
+        let with_tag = |tag: &str| render(MAIN, &[APP, feature, &format!("image.tag={tag}")]);
+        for suffix in [String::new(), ".1-arm64".into(), format!(".0@{digest}"), format!(".0,image.digest={digest}")] {
+            let error = with_tag(&format!("v0.{}{suffix}", minor - 1)).unwrap_err();
+            assert!(error.contains(&format!("needs redleader 0.{minor}.0")), "{suffix}: {error}");
+        }
+        for tag in ["0.1.0", "0.20.0", &format!("0.{minor}.0")] {
+            with_tag(tag).unwrap();
+        }
+    }
+    // Earlier charts advised a digest for a build of 0.3.0 that has the Lease.
+    render(MAIN, &[&format!("lease.enabled=true,image.tag=0.3.0,image.digest={digest}")]).unwrap();
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn zero_and_false_are_rendered() {
+    assert!(!render(MAIN, &[APP]).unwrap().contains("revisionHistoryLimit"));
+    for (value, expected) in [
+        ("revisionHistoryLimit=0", "revisionHistoryLimit: 0"),
+        ("replicas=0", "replicas: 0"),
+        ("strategy.type=RollingUpdate,strategy.rollingUpdate.maxSurge=0", "maxSurge: 0"),
+        ("podSecurityContext.runAsUser=0,podSecurityContext.runAsNonRoot=false", "runAsNonRoot: false runAsUser: 0"),
+        ("podSpec.hostUsers=false", "hostUsers: false"),
+        ("service.spec.allocateLoadBalancerNodePorts=false", "allocateLoadBalancerNodePorts: false"),
+        ("proxy.enabled=true,replicasService.spec.allocateLoadBalancerNodePorts=false", "NodePorts: false"),
+        ("podLabels.zero=0,podLabels.off1=false", r#"off1: "false" zero: "0""#),
+        ("app.env[0].name=A,app.env[0].value=0", r#"name: A value: "0""#),
+        ("app.args={0}", r#"args: - "0""#),
+        ("resources.requests.cpu=0", r#"cpu: "0""#),
+    ] {
+        assert!(render(MAIN, &[APP, value]).unwrap().contains(expected), "{value}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_notes_warn_of_timers_that_tolerate_less_than_the_defaults() {
+    let lease = |grace| json!({"lease": {"enabled": true}, "redis": {"addresses": []}, "grace": grace});
+    for values in [json!({}), json!({"ttl": "5s"}), json!({"ttl": "6s", "grace": "1s"}), lease("")] {
+        assert!(!notes(&values).contains("stalls"), "{values}");
+    }
+    for (values, millis) in [(json!({"ttl": "6s"}), 300), (json!({"grace": "3001ms"}), 1399), (lease("4s"), 5000)] {
+        let notes = notes(&values);
+        assert!(notes.contains(&format!("stalls for {millis} ms")) && notes.contains("grace"), "{notes}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_notes_warn_of_a_lock_name_that_the_kubelet_does_not_expand() {
+    let env = json!([{"name": "POD_NAMESPACE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}}]);
+    let lock = "$(POD_NAMESPACE)/job";
+    for (values, warns) in [
+        (json!({"lock": lock, "app": {"env": env}}), true),
+        (json!({"lock": lock, "extraEnv": env, "wrap": {"enabled": false}}), true),
+        (json!({"lock": lock, "app": {"env": env}, "wrap": {"enabled": false}}), false),
+        (json!({"lock": lock}), false),
+        (json!({"app": {"env": env}}), false),
+    ] {
+        assert_eq!(notes(&values).contains("Stop all replicas"), warns, "{values}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_notes_warn_of_a_worker_that_runs_on_every_replica() {
+    for is_wrapped in [false, true] {
+        let notes = notes(&json!({"app": {"port": null, "ports": []}, "wrap": {"enabled": is_wrapped}}));
+        assert_eq!(notes.contains("runs on every replica"), !is_wrapped, "{notes}");
+    }
+}
