@@ -69,6 +69,19 @@ def restarts(window: str) -> str:
     return total(LOCK, f"changes({STARTED}[{window}])")
 
 
+def colocated_nodes() -> str:
+    """Counts a release's Redis pods on each Kubernetes node whose loss would leave no quorum."""
+    release = "cluster, namespace, statefulset"
+    pods = ('kube_pod_info{created_by_kind="StatefulSet", created_by_name=~".+-nodes", node!=""}\n'
+            f'  and on ({PER_POD}) kube_pod_container_info{{container="node"}}')
+    owned = f'label_replace(\n  {pods},\n  "statefulset", "$1", "created_by_name", "(.+)"\n)'
+    service = 'kube_service_info{service=~".+-node-0"}'
+    return (f"count by ({release}, node) (group by ({release}, node, pod) ({owned}))\n"
+            f">= on ({release}) group_left () max by ({release}) (kube_statefulset_replicas > 2) / 2\n"
+            f'and on ({release}) label_replace({service}, "statefulset", "$1-nodes", "service", "(.+)-node-0")\n'
+            "and on (cluster) count without (node) (group by (cluster, node) (kube_node_info)) > 1")
+
+
 ALERTS = (
     Alert(
         comment="A failed scrape of the leader is not an outage, because the other replicas still observe a holder. "
@@ -184,6 +197,18 @@ ALERTS = (
         description=f"For ten minutes, so many Redis nodes of {FULL_NAME} have been down or in quarantine that "
                     "{{ if lt $value 0.0 }}no replica can lead{{ else }}one more failure ends the leadership{{ end }}. "
                     "Find them with `redleader status`, and restart no other Redis node until they are back.",
+    ),
+    Alert(
+        comment="kube-state-metrics exports no pod labels by default, so the names of the StatefulSet, its container "
+                "and a Service identify the chart's Redis pods. No placement protects fewer than three of them.",
+        name="RedleaderNodesColocated",
+        expr=colocated_nodes(),
+        wait="10m",
+        summary="The quorum of {{ $labels.statefulset }} depends on one Kubernetes node",
+        description=f"Kubernetes node {filtered('$labels.node', ADDRESS_CHARACTERS)} runs {VALUE} Redis pods of "
+                    "{{ $labels.statefulset }}" + IN_NAMESPACE + ". If it fails, no replica can lead until it returns "
+                    "or you replace these pods. Spread them over three Kubernetes nodes, or use external Redis nodes "
+                    "or a Lease.",
     ),
     Alert(
         comment="One restart causes a quarantine of seconds, so a quarter of the time means repeated data loss. "

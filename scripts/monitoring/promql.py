@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-# The labels that identify a lock. The charts substitute `clusterLabel` for the text `(cluster, `, so it comes first.
+# The labels that identify a lock. The charts substitute `clusterLabel` for the text `(cluster`, so it comes first.
 LOCK = "cluster, namespace, lock"
 # The labels that identify one scrape target.
 TARGET = "cluster, namespace, job, pod, instance"

@@ -16,7 +16,7 @@ rules.yaml) and optionally clusterLabel.
     {{- if not (has $name ($.exclude | default list)) -}}
       {{- $expr := .expr -}}
       {{- with $.clusterLabel -}}
-        {{- $expr = $expr | replace "(cluster, " (printf "(%s, " .) -}}
+        {{- $expr = $expr | replace "(cluster, " (printf "(%s, " .) | replace "(cluster)" (printf "(%s)" .) -}}
       {{- end -}}
       {{- /* Each of these expressions ends with its threshold. */}}
       {{- range $alert, $limit := $limits -}}

@@ -285,6 +285,28 @@ groups:
             For ten minutes, so many Redis nodes of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} have been down or in quarantine that {{ if lt $value 0.0 }}no replica can lead{{ else }}one more failure ends the leadership{{ end }}. Find them with `redleader status`, and restart no other Redis node until they are back.
           runbook: docs/runbooks/RedleaderQuorumAtRisk.md in the source of redleader
 
+      # kube-state-metrics exports no pod labels by default, so the names of the StatefulSet, its container and a
+      # Service identify the chart's Redis pods. No placement protects fewer than three of them.
+      - alert: RedleaderNodesColocated
+        expr: |
+          count by (cluster, namespace, statefulset, node) (group by (cluster, namespace, statefulset, node, pod) (label_replace(
+            kube_pod_info{created_by_kind="StatefulSet", created_by_name=~".+-nodes", node!=""}
+            and on (cluster, namespace, pod) kube_pod_container_info{container="node"},
+            "statefulset", "$1", "created_by_name", "(.+)"
+          )))
+          >= on (cluster, namespace, statefulset) group_left () max by (cluster, namespace, statefulset) (kube_statefulset_replicas > 2) / 2
+          and on (cluster, namespace, statefulset) label_replace(kube_service_info{service=~".+-node-0"}, "statefulset", "$1-nodes", "service", "(.+)-node-0")
+          and on (cluster) count without (node) (group by (cluster, node) (kube_node_info)) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The quorum of {{ $labels.statefulset }} depends on one Kubernetes node
+          description: >-
+            Kubernetes node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }} runs {{ $value }} Redis pods of {{ $labels.statefulset }}{{ with $labels.namespace }} in {{ . }}{{ end }}. If it fails, no replica can lead until it returns or you replace these pods. Spread them over three Kubernetes nodes, or use external Redis nodes or a Lease.
+          runbook: docs/runbooks/RedleaderNodesColocated.md in the source of redleader
+
       # One restart causes a quarantine of seconds, so a quarter of the time means repeated data loss. Replicas that
       # have just started have too few samples.
       - alert: RedleaderNodeQuarantined

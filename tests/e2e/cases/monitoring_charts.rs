@@ -170,6 +170,7 @@ fn values_reach_the_rules(cluster: &Cluster) {
     );
     for (value, expected) in [
         ("clusterLabel=dc", "by (dc, namespace, lock)"),
+        ("clusterLabel=dc", "and on (dc) "),
         ("rules.runbookUrl=https://git.example/r/", ": https://git.example/r/docs/runbooks/RedleaderNoLeader.md\n"),
         ("rules.additionalRuleLabels.team=night", "team: night\n"),
         ("rules.additionalRuleLabels.cluster=a,clusterLabel=dc", "cluster: a\n"),

@@ -164,7 +164,7 @@ fn every_metric_and_label_in_a_query_exists() {
     let labels: BTreeMap<&str, BTreeSet<&str>> =
         DEFINITIONS.iter().map(|metric| (metric.name, metric.labels.iter().copied().collect())).collect();
     let all: BTreeSet<&str> =
-        labels.values().flatten().copied().chain(TARGET_LABELS).chain(["le", "replica"]).collect();
+        labels.values().flatten().copied().chain(TARGET_LABELS).chain(["le", "replica", "statefulset"]).collect();
     let rules = rule_expressions();
     let records: BTreeSet<&str> =
         rules.iter().map(|(name, _)| name.as_str()).filter(|name| name.contains(':')).collect();
