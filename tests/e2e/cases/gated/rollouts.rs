@@ -5,9 +5,8 @@ use crate::caller::assert_no_call_fails;
 use crate::case::{in_parallel, sample};
 use crate::cluster::{Cluster, WEB_2, must_succeed};
 use crate::pod;
-use crate::release::LONG;
 use test_support::figures::figure;
-use test_support::wait::{eventually, let_time_pass};
+use test_support::wait::let_time_pass;
 use test_support::{Scale, scale};
 
 /// Each mode with each number of replicas. CI runs the first.
@@ -78,8 +77,7 @@ pub fn bad_images(cluster: &Cluster) {
         app.begin_rollout("app.args={unready}");
         must_succeed("helm upgrade", app.release.upgrade(&["app.args=null", &format!("app.image={WEB_2}")], &[]));
         let corrected = app.rollout_finished();
-        let is_corrected = |pod: &serde_json::Value| pod["spec"]["containers"][0]["image"] == WEB_2;
-        eventually("the corrected image leads", LONG, || app.release.leading().filter(is_corrected));
+        assert_eq!(app.release.pod(&corrected).expect("the leader's pod")["spec"]["containers"][0]["image"], WEB_2);
         assert_eq!(pod::ready(&app.release.all_pods()), [corrected]);
         assert_eq!(app.finish().terms.len(), 2, "{name}: the leaderships");
     });

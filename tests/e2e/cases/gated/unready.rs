@@ -84,10 +84,13 @@ fn all_apps_are_unready(cluster: &Cluster, mode: &str) {
     set_standbys(&app, "unready");
     app.set(&app.serving(), "unready");
     let_time_pass("three app graces", 3 * GRACE);
-    app.release.next_leader(&[]);
+    let leader = app.release.next_leader(&[]);
+    let recovered = app.release.pods().iter().map(pod::name).find(|name| *name != leader).expect("a standby");
+    app.set(&recovered, "ready");
+    assert_eq!(app.serving(), recovered);
 
     let terms = app.finish().terms;
-    figure(&format!("{mode}, all apps are unready"), &format!("{} leaderships in three app graces", terms.len()));
+    figure(&format!("{mode}, all apps are unready"), &format!("{} leaderships until one recovered", terms.len() - 1));
     for pair in terms.windows(2) {
         assert!(Duration::from_millis(pair[1].start - pair[0].start) >= GRACE, "{mode}: {terms:#?}");
         let vacancy = pair[1].start - pair[0].end.expect("the earlier leadership has ended");

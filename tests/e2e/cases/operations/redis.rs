@@ -7,10 +7,11 @@ use serde_json::json;
 use super::manual;
 use super::mistakes::assert_rollout_stops;
 use crate::caller::Caller;
+use crate::case::in_parallel;
 use crate::cluster::{Cluster, IMAGE, NODE, must_succeed, script, seconds_since};
 use crate::node::{ask, send_command};
 use crate::pod;
-use crate::release::{LONG, ONE_NODE, Release};
+use crate::release::{LONG, ONE_NODE, Release, chart};
 use crate::released::{chart_of, tag};
 use crate::witness::Witness;
 use test_support::Released;
@@ -71,9 +72,17 @@ pub fn upgrade(cluster: &Cluster) {
     let mut release = Release::new(cluster, "redis-image", &["app.port=8080,nodes.imagePullPolicy=Never"]);
     release.values.retain(|value| !value.starts_with("nodes."));
     release.values.push(tag(&last.image()));
-    let began = boot_ms();
-    must_succeed("helm install", release.put("install", &chart_of(last), &[]));
-    let last_took = seconds_since(began);
+    // A first install of this version runs alongside, so that their times can be compared.
+    let fresh = Release::new(cluster, "redis-image-fresh", &["app.port=8080"]);
+    in_parallel(
+        [(&release, chart_of(last), last.name), (&fresh, chart(), "this version")],
+        |(release, chart, name)| {
+            let began = boot_ms();
+            must_succeed("helm install", release.put("install", &chart, &[]));
+            figure(&format!("a first install of {name}"), &format!("{:.1} s", seconds_since(began)));
+        },
+    );
+    fresh.uninstall();
     manual::run(&release, WAIT_FOR_NODES);
 
     // The old pods have no deletion cost, with which the number of handovers would be a matter of chance.
@@ -84,12 +93,6 @@ pub fn upgrade(cluster: &Cluster) {
         manual::run(release, WAIT_FOR_NODES);
     });
     release.uninstall();
-
-    let fresh = Release::new(cluster, "redis-image-fresh", &["app.port=8080"]);
-    let began = boot_ms();
-    fresh.install();
-    figure("a first install", &format!("{:.1} s, and {last_took:.1} s with {}", seconds_since(began), last.name));
-    fresh.uninstall();
 }
 
 /// Installs one Redis node without replicas, and stores a key on it.
