@@ -88,7 +88,7 @@ spec:
         object.spec.?resources.?requests.hasValue() || object.spec.?resources.?limits.hasValue() ? dyn({})
         {{- if and $resources (not ($resources.limits).cpu) }}
         : object.spec.containers.all(c, c.?resources.?limits[?'cpu'].hasValue())
-        ? dyn({{ include "redleader.fixedResources" . | fromJson | include "redleader-injector.cel" }})
+        ? dyn({{ include "redleader.fixedResources" (dict "values" .Values) | fromJson | include "redleader-injector.cel" }})
         {{- end }}
         : dyn({{ include "redleader-injector.cel" $resources }})
     - name: resources

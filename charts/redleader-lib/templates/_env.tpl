@@ -1,92 +1,120 @@
-{{/* Container environment variables and ports. */}}
+{{/* Container environment variables. */}}
 
-{{/*
-Merges lists of environment variables into YAML; for a repeated name the last entry wins. Server-side apply rejects
-duplicate names. (list VARIABLES…)
-*/}}
-{{- define "redleader.mergedEnv" -}}
-{{- $all := list -}}{{- $last := dict -}}
-{{- range . }}{{ range . }}{{ $all = append $all . }}{{ end }}{{ end -}}
-{{- range $at, $variable := $all }}{{ $_ := set $last (toString .name) $at }}{{ end -}}
-{{- range $at, $variable := $all -}}
-{{- if eq (get $last (toString .name)) $at }}
-{{- if and (eq (len .) 2) (kindIs "string" .value) }}
-- name: {{ toYaml .name }}
-  value: {{ .value | quote }}
-{{- else }}
-{{ toYaml (list .) }}
-{{- end }}
-{{- end }}
-{{- end }}
+{{/* Returns `redleader.runEnv` without app detection, which only a sidecar has. */}}
+{{- define "redleader.env" -}}
+  {{- include "redleader.values" . -}}
+  {{- include "redleader.runEnv" (dict "context" . "detect" "") -}}
 {{- end -}}
 
-{{/* Returns the environment of `redleader run`, including `extraEnv`. */}}
-{{- define "redleader.env" -}}{{- include "redleader.values" . -}}
-{{- include "redleader.mergedEnv" (list (include "redleader.ownEnv" . | fromYamlArray) .Values.extraEnv) | trim -}}
+{{/* Returns the environment of `redleader run`, including `extraEnv`. (dict "context" CONTEXT "detect" SETTING) */}}
+{{- define "redleader.runEnv" -}}
+  {{- $own := include "redleader.ownEnv" . | fromYamlArray -}}
+  {{- include "redleader.mergedEnv" (list $own .context.Values.extraEnv) | trim -}}
 {{- end -}}
 
+{{/* Returns the environment variables that the chart sets itself. (dict "context" CONTEXT "detect" SETTING) */}}
 {{- define "redleader.ownEnv" -}}
+  {{- $values := .context.Values -}}
 - name: POD_NAME
   valueFrom: {fieldRef: {fieldPath: metadata.name}}
 - name: POD_NAMESPACE
   valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
 - name: POD_UID
   valueFrom: {fieldRef: {fieldPath: metadata.uid}}
-{{ include "redleader.nodesEnv" . }}
-{{- $app := .Values.appReady -}}
-{{- $wrap := ternary .Values.wrap dict .Values.wrap.enabled -}}
-{{- range $variable, $value := dict "RENEW_EVERY" .Values.renewEvery "GRACE" (include "redleader.grace" .) "HANDOVER_DELAY" (include "redleader.handoverDelay" .)
-  "STOP_TIMEOUT" .Values.stopTimeout "MAX_FAILED_EXTENDS" .Values.maxFailedExtends "LISTEN" (include "redleader.listen" .) "LOG_LEVEL" .Values.logLevel
-  "APP_DETECT" .RedleaderDetect "APP_READY" $app.check "APP_READY_EVERY" $app.every "APP_READY_FAILURES" $app.failures "APP_GRACE" $app.grace "LEADERSHIP_FILE" .Values.leadershipFile
-  "EXIT_ON_FAILURE" (and $wrap.exitOnFailure "on") "ON_EXIT" $wrap.onExit "ON_LOST" $wrap.onLost "STOP_SIGNAL" $wrap.stopSignal "STOP_TARGET" $wrap.stopTarget "ON_ELECTED" $wrap.onElected "ON_STEPPED_DOWN" $wrap.onSteppedDown "HOOK_TIMEOUT" $wrap.hookTimeout }}
-{{- if $value }}
+{{ include "redleader.nodesEnv" .context }}
+
+  {{- $wrap := ternary $values.wrap dict $values.wrap.enabled }}
+  {{- $settings := dict
+    "RENEW_EVERY" $values.renewEvery
+    "GRACE" (include "redleader.grace" .context)
+    "HANDOVER_DELAY" (include "redleader.handoverDelay" .context)
+    "STOP_TIMEOUT" $values.stopTimeout
+    "MAX_FAILED_EXTENDS" $values.maxFailedExtends
+    "LISTEN" (include "redleader.listen" .context)
+    "LOG_LEVEL" $values.logLevel
+    "APP_DETECT" .detect
+    "APP_READY" $values.appReady.check
+    "APP_READY_EVERY" $values.appReady.every
+    "APP_READY_FAILURES" $values.appReady.failures
+    "APP_GRACE" $values.appReady.grace
+    "LEADERSHIP_FILE" $values.leadershipFile
+    "EXIT_ON_FAILURE" (and $wrap.exitOnFailure "on")
+    "ON_EXIT" $wrap.onExit
+    "ON_LOST" $wrap.onLost
+    "STOP_SIGNAL" $wrap.stopSignal
+    "STOP_TARGET" $wrap.stopTarget
+    "ON_ELECTED" $wrap.onElected
+    "ON_STEPPED_DOWN" $wrap.onSteppedDown
+    "HOOK_TIMEOUT" $wrap.hookTimeout }}
+  {{- range $variable, $value := $settings }}
+    {{- if $value }}
 - name: REDLEADER_{{ $variable }}
   value: {{ $value | quote }}
-{{- end }}
-{{- end }}
-{{- with .Values.preferZones }}
+    {{- end }}
+  {{- end }}
+
+  {{- with $values.preferZones }}
 - name: REDLEADER_PREFER_ZONE
   value: {{ join "," . | quote }}
 - name: REDLEADER_ZONE
   valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
-{{- end }}
-{{- include "redleader.publishEnv" . }}
-{{- include "redleader.proxyEnv" . }}
-{{- include "redleader.probeEnv" . }}
-{{- include "redleader.revisionEnv" . }}
-{{- end -}}
+  {{- end }}
 
-{{/* An address without a host means all IPv4 and IPv6 addresses. Older images do not support that form. */}}
-{{- define "redleader.listen" -}}
-{{- if and (hasPrefix ":" .Values.listen) (include "redleader.isImageBefore" (dict "context" . "minor" 3)) }}0.0.0.0{{ end }}{{ .Values.listen -}}
-{{- end -}}
-
-{{- define "redleader.port" -}}{{ regexFind "[0-9]+$" .Values.listen }}{{- end -}}
-
-{{/*
-Returns the app's ports as a JSON array of `name`, `port`, `servicePort`, `protocol` and `appProtocol`. It contains
-`app.port`, named `app`, and the entries of `app.ports`.
-*/}}
-{{- define "redleader.ports" -}}
-{{- $ports := list -}}
-{{- $servicePort := (.Values.service).port -}}
-{{- with .Values.app.port }}{{ $ports = append $ports (dict "name" "app" "port" . "servicePort" $servicePort) }}{{ end -}}
-{{- range .Values.app.ports }}{{ $ports = append $ports . }}{{ end -}}
-{{- toJson $ports -}}
+  {{- include "redleader.publishEnv" .context }}
+  {{- include "redleader.proxyEnv" .context }}
+  {{- include "redleader.probeEnv" (dict "context" .context "detect" .detect) }}
+  {{- include "redleader.revisionEnv" .context }}
 {{- end -}}
 
 {{/*
-Returns the ports of the app's container. They include the proxy ports, because before Kubernetes 1.33 a Service cannot
-resolve the name of a native sidecar's port.
+Returns the environment variables with the checks of a wrapped app, or with the probes that a sidecar runs.
+(dict "context" CONTEXT "detect" SETTING)
 */}}
-{{- define "redleader.containerPorts" -}}
-{{- range include "redleader.proxiedPorts" . | fromJsonArray }}
-- {name: {{ toYaml .name }}, containerPort: {{ int64 .proxyPort }}, protocol: TCP}
-- {name: {{ .direct }}, containerPort: {{ int64 .port }}, protocol: TCP}
-{{- end }}
-{{- range include "redleader.ports" . | fromJsonArray }}
-{{- if or (not $.Values.proxy.enabled) (eq (toString .proxy) "none") }}
-- {name: {{ toYaml .name }}, containerPort: {{ int64 .port }}, protocol: {{ .protocol | default "TCP" }}}
-{{- end }}
-{{- end }}
+{{- define "redleader.probeEnv" -}}
+  {{- $checks := dict -}}
+  {{- if .context.Values.wrap.enabled -}}
+    {{- $checks = include "redleader.wrappedChecks" .context | fromJson -}}
+  {{- else if .detect -}}
+    {{- $checks = (include "redleader.sidecarProbes" .context | fromJson).checks -}}
+  {{- end -}}
+
+  {{- /* The name is not POD_IP, for the reason given at `redleader.proxyEnv`. */ -}}
+  {{- $host := `"host":"$(POD_PROBE_IP)"` -}}
+  {{- if contains $host (toJson $checks) }}
+- name: POD_PROBE_IP
+  valueFrom: {fieldRef: {fieldPath: status.podIP}}
+  {{- end }}
+
+  {{- /* The kubelet expands references in an environment variable, and only the host's is meant for that. */}}
+  {{- $escapedHost := replace "$" "$$" $host }}
+  {{- range $variable, $probe := $checks }}
+- name: REDLEADER_{{ $variable }}
+  value: {{ toJson $probe | replace "$" "$$" | replace $escapedHost $host | quote }}
+  {{- end }}
+{{- end -}}
+
+{{/*
+Merges lists of environment variables into YAML; for a repeated name the last entry wins. Server-side apply rejects
+duplicate names. (list VARIABLES…)
+*/}}
+{{- define "redleader.mergedEnv" -}}
+  {{- $all := list -}}
+  {{- $lastIndex := dict -}}
+  {{- range $variables := . -}}
+    {{- range $variable := $variables -}}
+      {{- $_ := set $lastIndex (toString $variable.name) (len $all) -}}
+      {{- $all = append $all $variable -}}
+    {{- end -}}
+  {{- end -}}
+
+  {{- range $index, $variable := $all -}}
+    {{- if ne $index (get $lastIndex (toString $variable.name)) }}
+      {{- /* A later entry replaces this one. */}}
+    {{- else if and (eq (len $variable) 2) (kindIs "string" $variable.value) }}
+- name: {{ toYaml $variable.name }}
+  value: {{ $variable.value | quote }}
+    {{- else }}
+{{ toYaml (list $variable) }}
+    {{- end }}
+  {{- end }}
 {{- end -}}

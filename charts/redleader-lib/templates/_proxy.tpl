@@ -106,7 +106,7 @@ from values.yaml, from an older release's values or from the user, so it always 
 {{- $values := set (omit .Values "resources") "resources" $own -}}
 {{- /* Only a Guaranteed pod gains from requests as high as the limits. */ -}}
 {{- if not (include "redleader.isGuaranteed" (.Values.app.resources | default dict)) }}{{ $_ := set $values "defaultRequests" list }}{{ end -}}
-{{- include "redleader.resources" (dict "Values" $values "RedleaderLimits" $limits) -}}
+{{- include "redleader.resources" (dict "values" $values "defaultLimits" $limits) -}}
 {{- end -}}
 
 {{/* True if a container's resources allow the QoS class Guaranteed. */}}

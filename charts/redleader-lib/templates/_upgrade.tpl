@@ -1,6 +1,6 @@
 {{/*
 Upgrade safety checks. Old and new replicas run at the same time during an upgrade, so the settings that they must agree
-on are compared with the running workload (docs/concepts/protocol.md, rules 21 to 23).
+on are compared with the running workload (SPECIFICATION.md, rules 21 to 23).
 */}}
 
 {{- define "redleader.checkRunning" -}}

@@ -90,7 +90,7 @@ Returns a container that connects to the backend: (dict "context" CONTEXT "pod" 
 */}}
 {{- define "redleader.hookContainer" -}}
 name: {{ .name }}
-{{ include "redleader.imageLines" .context }}
+{{ include "redleader.imageLines" (dict "context" .context "runsProxy" false) }}
 args: {{- toJson .args | nindent 2 }}
 {{- $namespace := dict "name" "POD_NAMESPACE" "value" .context.Release.Namespace }}
 env: {{- include "redleader.mergedEnv" (list (list $namespace) (include "redleader.nodesEnv" .context | fromYamlArray) .context.Values.extraEnv) | trim | nindent 2 }}

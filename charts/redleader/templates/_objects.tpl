@@ -3,27 +3,38 @@ Renders an item of `extraObjects`, which is an object or its YAML text. In an ob
 separate template, so that the result remains a string. (dict "context" CONTEXT "value" VALUE)
 */}}
 {{- define "redleader.evaluated" -}}
-{{- $text := include "redleader.evaluatedJson" . -}}
-{{- if kindIs "string" .value }}{{ $text = printf "[%s]" $text | fromJsonArray | first }}{{ end -}}
-{{- if (fromYaml $text).Error }}{{ fail "extraObjects must list objects of Kubernetes, or their YAML as text" }}{{ end -}}
-{{- $text -}}
+  {{- $text := include "redleader.evaluatedJson" . -}}
+  {{- if kindIs "string" .value -}}
+    {{- /* Helm decodes a JSON string only inside an array or an object. */ -}}
+    {{- $text = printf "[%s]" $text | fromJsonArray | first -}}
+  {{- end -}}
+
+  {{- if (fromYaml $text).Error -}}
+    {{- fail "extraObjects must list objects of Kubernetes, or their YAML as text" -}}
+  {{- end -}}
+  {{- $text -}}
 {{- end -}}
 
+{{/* Returns a value as JSON, with its keys and strings evaluated. (dict "context" CONTEXT "value" VALUE) */}}
 {{- define "redleader.evaluatedJson" -}}
-{{- $context := .context -}}
-{{- if kindIs "map" .value -}}
-{{- $members := list -}}
-{{- range $key, $value := .value -}}
-{{- $members = append $members (printf "%s: %s" (toJson (tpl $key $context)) (include "redleader.evaluatedJson" (dict "context" $context "value" $value))) -}}
-{{- end -}}
-{ {{- join ", " $members -}} }
-{{- else if kindIs "slice" .value -}}
-{{- $items := list -}}
-{{- range .value }}{{ $items = append $items (include "redleader.evaluatedJson" (dict "context" $context "value" .)) }}{{ end -}}
-[ {{- join ", " $items -}} ]
-{{- else if kindIs "string" .value -}}
-{{- tpl .value $context | toJson -}}
-{{- else -}}
-{{- toJson .value -}}
-{{- end -}}
+  {{- $context := .context -}}
+  {{- if kindIs "map" .value -}}
+    {{- $members := list -}}
+    {{- range $key, $value := .value -}}
+      {{- $keyJson := tpl $key $context | toJson -}}
+      {{- $valueJson := include "redleader.evaluatedJson" (dict "context" $context "value" $value) -}}
+      {{- $members = append $members (printf "%s: %s" $keyJson $valueJson) -}}
+    {{- end -}}
+    {{- printf "{%s}" (join ", " $members) -}}
+  {{- else if kindIs "slice" .value -}}
+    {{- $items := list -}}
+    {{- range $item := .value -}}
+      {{- $items = append $items (include "redleader.evaluatedJson" (dict "context" $context "value" $item)) -}}
+    {{- end -}}
+    {{- printf "[%s]" (join ", " $items) -}}
+  {{- else if kindIs "string" .value -}}
+    {{- tpl .value $context | toJson -}}
+  {{- else -}}
+    {{- toJson .value -}}
+  {{- end -}}
 {{- end -}}

@@ -13,7 +13,7 @@
 {{ include "redleader.hookJob" (set $hookPod "seconds" 180) }}
       containers:
         - name: redleader
-          {{- include "redleader.imageLines" . | nindent 10 }}
+          {{- include "redleader.imageLines" (dict "context" . "runsProxy" false) | nindent 10 }}
           args: {{- list "label-leader" "--selector" (join "," $selector) | toJson | nindent 12 }}
           volumeMounts: {{- include "redleader.tokenMount" . | nindent 12 }}
 {{- end }}

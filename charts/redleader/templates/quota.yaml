@@ -6,7 +6,7 @@ A ResourceQuota rejects the pods but not their Deployment, so an install would t
 
 {{- /* Helm prints this name if a lookup is forbidden. */}}
 {{- define "redleader: allow listing resourcequotas and limitranges, or set wait.enabled=false" }}
-{{- $containers := dict "resources" (include "redleader.resources" . | fromJson) }}
+{{- $containers := dict "resources" (include "redleader.resources" (dict "values" .Values) | fromJson) }}
 {{- if .Values.app.image }}{{ $_ := set $containers "app.resources" .Values.app.resources }}{{ end }}
 {{- if include "redleader.ownNodes" . }}{{ $_ := set $containers "nodes.resources" .Values.nodes.resources }}{{ end }}
 {{- range $key := list "initContainers" "extraContainers" }}
