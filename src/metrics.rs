@@ -11,7 +11,7 @@ use std::time::Duration;
 use prometheus::process_collector::ProcessCollector;
 use prometheus::{Error, GaugeVec, HistogramVec, IntCounterVec, Registry, TextEncoder};
 
-use crate::clock::Moment;
+use crate::clock::{self, Moment};
 use crate::driver::observer::Observer;
 use crate::wall_clock;
 use definition::{counter, gauge, histogram};
@@ -38,7 +38,9 @@ const FOREIGN: &str = "foreign";
 
 /// Histogram buckets. Each bucket adds a series per replica, so there are few, concentrated around the expected values.
 const ACQUIRE_DURATIONS: &[f64] = &[0.01, 0.1, 1.0];
-const EXTEND_DURATIONS: &[f64] = &[0.001, 0.0025, 0.005, 0.01, 0.05, 0.1, 0.25, 0.4, 1.0, 5.0];
+/// Up to 1 s, each bound is at most twice the previous one, which limits the error of an estimated percentile.
+const EXTEND_DURATIONS: &[f64] =
+    &[0.001, 0.002, 0.0025, 0.005, 0.01, 0.015, 0.025, 0.05, 0.1, 0.2, 0.25, 0.4, 0.5, 1.0, 5.0];
 /// Buckets of the per-node latency. 0.4 is the default node timeout.
 const COMMAND_DURATIONS: &[f64] = &[0.001, 0.005, 0.025, 0.1, 0.25, 0.4, 1.0, 5.0];
 const RATIOS: &[f64] = &[0.3, 0.6, 0.9];
@@ -210,8 +212,7 @@ impl Observer for Metrics {
     }
 
     fn loop_late(&self, lag: Duration) {
-        let mut worst = self.0.lag.lock().unwrap_or_else(PoisonError::into_inner);
-        worst.current = worst.current.max(lag);
+        self.0.lag.lock().unwrap_or_else(PoisonError::into_inner).record(lag, clock::now());
     }
 }
 
@@ -257,19 +258,30 @@ labels! {
 struct Lag {
     current: Duration,
     previous: Duration,
-    began: Moment,
+    /// The minute of `current`, counted from the clock's origin.
+    minute: u64,
 }
 
 impl Lag {
-    const WINDOW: Duration = Duration::from_secs(60);
+    fn record(&mut self, lag: Duration, now: Moment) {
+        self.advance(now);
+        self.current = self.current.max(lag);
+    }
 
     fn worst(&mut self, now: Moment) -> Duration {
-        let worst = self.current.max(self.previous);
-        if now.since(self.began) >= Self::WINDOW {
-            self.previous = std::mem::take(&mut self.current);
-            self.began = now;
+        self.advance(now);
+        self.current.max(self.previous)
+    }
+
+    fn advance(&mut self, now: Moment) {
+        let minute = now.since(Moment::default()).as_secs() / 60;
+        // A scrape may have read the clock before the event loop did.
+        if minute <= self.minute {
+            return;
         }
-        worst
+
+        let previous = if minute == self.minute + 1 { self.current } else { Duration::ZERO };
+        *self = Self { current: Duration::ZERO, previous, minute };
     }
 }
 

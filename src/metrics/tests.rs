@@ -1,7 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
-use crate::clock;
 use redleader_core::leadership::{Holder, Vote};
 use redleader_core::name::Replica;
 use redleader_core::name::{Identity, Owner};
@@ -251,15 +250,33 @@ fn node_gauges_reflect_the_node_state() {
 
 #[test]
 fn every_scraper_sees_a_lag_for_a_minute() {
-    let (metrics, now) = (metrics(), Moment::from_micros(3_600_000_000));
-    let lag = |late: u32| {
-        let now = now + SECOND * late;
-        samples(&metrics.render(&standby(), now, now))["redleader_event_loop_lag_seconds"]
-    };
-    assert_eq!(lag(0), 0.0);
+    let metrics = metrics();
+    let lag = |now| samples(&metrics.render(&standby(), now, now))["redleader_event_loop_lag_seconds"];
+    let before = clock::now();
+    assert_eq!(lag(before), 0.0);
+
     metrics.loop_late(SECOND);
     metrics.loop_late(SECOND / 2);
-    assert_eq!([lag(1), lag(1), lag(61), lag(90), lag(121), lag(122)], [1.0, 1.0, 1.0, 1.0, 1.0, 0.0]);
+    assert_eq!([before, before, before + 60 * SECOND, clock::now() + 120 * SECOND].map(lag), [1.0, 1.0, 1.0, 0.0]);
+}
+
+#[test]
+fn a_lag_expires_without_a_scrape() {
+    let start = Moment::from_micros(3_600_000_000);
+    let mut lag = Lag::default();
+    lag.record(SECOND, start);
+    lag.record(SECOND / 2, start + 600 * SECOND);
+    assert_eq!(lag.worst(start + 660 * SECOND), SECOND / 2);
+}
+
+#[test]
+fn the_extend_buckets_keep_a_percentile_within_a_factor_of_two() {
+    for bounds in EXTEND_DURATIONS.windows(2).filter(|bounds| bounds[0] < 1.0) {
+        assert!(bounds[1] <= 2.0 * bounds[0], "{bounds:?}");
+    }
+    for released in [0.001, 0.0025, 0.005, 0.01, 0.05, 0.1, 0.25, 0.4, 1.0, 5.0] {
+        assert!(EXTEND_DURATIONS.contains(&released), "{released}");
+    }
 }
 
 /// Returns the samples of a replica with `count` nodes, after `transitions` leader changes to distinct holders.
