@@ -5,13 +5,13 @@ unused: [global]
 
 defaults:
   clusterLabel: cluster
-  podMonitor: {enabled: false}
+  podMonitor: {enabled: false, chartPods: false}
   rules: {enabled: true}
   dashboards: {enabled: true, labels: {grafana_dashboard: "1"}, folder: redleader, folderAnnotation: grafana_folder}
 
 rules:
   - {form: condition, values: [enabled]}
-  - {form: switch, values: [podMonitor.enabled, rules.enabled, dashboards.enabled, dashboards.operator.enabled]}
+  - {form: switch, values: [podMonitor.enabled, podMonitor.chartPods, rules.enabled, dashboards.enabled, dashboards.operator.enabled]}
   - {form: notSwitch, values: [clusterLabel, rules.namespace, dashboards.namespace, dashboards.folder, dashboards.folderAnnotation]}
   - {form: name, values: [fullnameOverride]}
   - {form: namespace, values: [rules.namespace, dashboards.namespace]}

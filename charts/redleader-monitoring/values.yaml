@@ -13,7 +13,10 @@ podMonitor:
   # Create one PodMonitor for the pods that `redleader inject` has made, in all namespaces. Requires the Prometheus
   # operator.
   enabled: false
-  # Labels that your Prometheus selects the PodMonitor by. Defaults to `rules.labels`.
+  # Create one PodMonitor for the replicas of the `redleader` chart, in all namespaces, regardless of `enabled`. A
+  # release that has a monitor of its own is then scraped twice.
+  chartPods: false
+  # Labels that your Prometheus selects the PodMonitors by. Defaults to `rules.labels`.
   labels: {}
 
 rules:
@@ -66,7 +69,8 @@ dashboards:
   annotations: {}
   # The Grafana folder. If empty, the default folder is used.
   folder: redleader
-  # The annotation from which the sidecar reads the folder.
+  # The annotation that names the folder. Grafana's sidecar ignores it unless the Grafana chart has the same
+  # `sidecar.dashboards.folderAnnotation`, and `sidecar.dashboards.provider.foldersFromFilesStructure`.
   folderAnnotation: grafana_folder
   operator:
     # Also create a GrafanaDashboard for each dashboard. Defaults to true if the Grafana operator is installed.

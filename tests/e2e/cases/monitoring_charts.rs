@@ -1,5 +1,8 @@
 //! Two releases installed alongside the redleader-monitoring chart.
 
+mod modes;
+pub mod operator;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
@@ -18,6 +21,8 @@ pub const CASES: &[Case] = &[
         "uninstalling a release leaves the alerts and dashboards of other releases intact",
     ),
     Case::new("chart-monitors", monitors_select_their_own, "each monitor selects its own replicas, by port number"),
+    Case::new("chart-scrape", modes::each_is_scraped_once, "the README's monitoring command scrapes every mode once")
+        .soak_only(),
     Case::new(
         "chart-alerts",
         values_reach_the_rules,
@@ -164,6 +169,7 @@ fn values_reach_the_rules(cluster: &Cluster) {
     };
     let all = |values| render(cluster, &package().join("charts/redleader-monitoring"), &["m", "--set", values]);
     let default = all("").expect("the chart renders");
+    assert!(!default.contains("kind: PodMonitor"), "by default, no pod is scraped a second time");
     assert!(
         all("rules=null,dashboards=null").is_ok_and(|empty| empty == default),
         "empty sections have their defaults"

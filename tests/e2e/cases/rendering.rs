@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::case::{Case, sample};
-use crate::cluster::{Cluster, cache, package};
+use crate::cases::monitoring_charts::operator::OperatorCrds;
+use crate::cluster::{Cluster, package};
 use crate::pod::name;
 use crate::release::{chart, dry_run, render};
 use drift::assert_no_drift;
@@ -311,14 +312,7 @@ fn grace_period_covers_shutdown(cluster: &Cluster) {
 
 /// Validates the chart's monitoring objects against the Prometheus operator's CRDs.
 fn monitoring_is_served(cluster: &Cluster) {
-    let kinds = cache().join("monitoring");
-    for kind in ["podmonitors", "servicemonitors", "prometheusrules"] {
-        // Use server-side apply, because the CRDs are too large for the last-applied annotation.
-        let file = kinds.join(format!("{kind}.yaml"));
-        cluster.kubectl(&["apply", "--server-side", "-f", &file.to_string_lossy()]);
-        let name = format!("crd/{kind}.monitoring.coreos.com");
-        cluster.kubectl(&["wait", "--for=condition=Established", &name, "--timeout=60s"]);
-    }
+    let _crds = OperatorCrds::install(cluster);
     cluster.namespace("k9-monitoring");
     let mut rules = 0;
     for monitor in ["podMonitor", "serviceMonitor"] {
@@ -343,9 +337,6 @@ fn monitoring_is_served(cluster: &Cluster) {
     let shared = render(cluster, &package().join("charts/redleader-monitoring"), &["r", "-n", "k9-monitoring"]);
     let shared = shared.expect("the monitoring chart renders");
     assert_no_drift(cluster, &shared, &strictly(cluster, &shared).expect("the API server accepts its objects"));
-    for kind in ["podmonitors", "servicemonitors", "prometheusrules"] {
-        cluster.kubectl(&["delete", &format!("crd/{kind}.monitoring.coreos.com")]);
-    }
     figure(
         "monitoring",
         &format!("PodMonitor, ServiceMonitor and PrometheusRule with {rules} rules pass strict validation"),

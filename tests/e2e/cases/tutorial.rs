@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::case::Case;
+use crate::cases::monitoring_charts::operator::{self, OperatorCrds};
 use crate::cluster::{Cluster, cache, copy, must_succeed, package};
 use crate::pod::leading;
 use crate::release::{LONG, ONE_NODE, Release};
@@ -24,7 +25,7 @@ const GITOPS: &str = include_str!("../../../docs/guides/gitops.md");
 
 fn follow_the_readme(cluster: &Cluster) {
     let mut shell = Shell::new(cluster, "readme");
-    // The README installs the dashboards in Grafana's namespace.
+    // The README installs the monitoring chart in the namespace of kube-prometheus-stack.
     cluster.namespace("monitoring");
     let (_, rest) = README.split_once("\n## Run on Kubernetes\n").expect("the README has the section");
     let (section, _) = rest.split_once("\n## ").expect("another section follows");
@@ -33,12 +34,18 @@ fn follow_the_readme(cluster: &Cluster) {
     let build = format!("docker build -t {image} . && docker push {image}\n");
     assert!(section.contains(&build), "the README does not run {build}");
 
-    for step in Step::all(&section.replace(&build, "")) {
-        shell.run(&step);
+    let steps = Step::all(&section.replace(&build, ""));
+    let (monitoring, steps): (Vec<_>, Vec<_>) = steps.iter().partition(|step| step.commands.contains(operator::CHART));
+    for step in steps {
+        shell.run(step);
     }
     shell.wait_until_only_the_leader_is_ready();
-    let dashboards = cluster.list("/api/v1/namespaces/monitoring/configmaps?labelSelector=grafana_dashboard");
-    assert_eq!(dashboards.len(), 2, "the number of dashboards");
+
+    let _crds = OperatorCrds::install(cluster);
+    shell.run(monitoring[0]);
+    let prometheus = operator::start_prometheus(cluster, "monitoring", "readme");
+    eventually("the standbys are scraped too", LONG, || prometheus.value("sum(up)").filter(|up| *up == 3.0));
+    operator::check_overview(&prometheus, "readme", "redleader:readme/my-app-redleader", &shell.release.settle(3));
     cluster.kubectl(&["delete", "namespace", "readme", "monitoring", "--wait=false"]);
 }
 

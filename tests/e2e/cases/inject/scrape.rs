@@ -5,16 +5,14 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
 use super::server::write_manifests;
 use super::shell::{Shell, commands};
+use crate::cases::monitoring_charts::operator::{check_overview, scrape_config};
 use crate::cases::network::{in_network_of, reaches, start_pods};
-use crate::cluster::{Cluster, package};
+use crate::cluster::Cluster;
 use crate::pod::{self, name};
 use crate::release::{LONG, Release};
 use test_support::Prometheus;
-use test_support::figures::figure;
 use test_support::wait::eventually;
 
 const DENY_ALL: &str = "---
@@ -45,50 +43,14 @@ pub fn under_a_network_policy(cluster: &Cluster) {
     let objects = redleader::program::inject::objects(&manifests).expect("the chart renders YAML");
     let monitor = objects.iter().find(|object| object["kind"] == "PodMonitor").expect("a PodMonitor");
     assert_eq!(monitor["metadata"]["labels"]["release"], "kube-prometheus-stack");
-    let config = scrape_config(cluster, &monitor["spec"]);
+    let config = scrape_config(cluster, &monitor["spec"], "inject-scrape");
     in_network_of(&monitoring, "prometheus", |netns| {
         let prometheus = Prometheus::start_in(netns, Duration::from_secs(2), &config);
         eventually("both replicas are scraped", LONG, || {
             prometheus.value(r#"sum(up{namespace="inject-scrape"})"#).filter(|up| *up == 2.0)
         });
-        let holder = eventually("the panel has a holder", LONG, || prometheus.query(&query("Lock holder")).pop());
-        assert_eq!(holder.0["holder"], name(&leader));
-        let latency = eventually("the panel has a latency", LONG, || prometheus.value(&query("Extend latency")));
-        assert!(latency > 0.0, "{latency}");
-        figure("inject-scrape", &format!("the holder is {}, and an extend takes {latency:.4} s", holder.0["holder"]));
+        check_overview(&prometheus, "inject-scrape", "my-app", &name(&leader));
     });
     shell.run("kubectl delete deployment --all --wait=false");
     cluster.part("stop", "policies");
-}
-
-/// Returns the targets of a PodMonitor for all namespaces, with the labels that the operator gives them.
-fn scrape_config(cluster: &Cluster, monitor: &Value) -> String {
-    assert_eq!(monitor["namespaceSelector"], json!({"any": true}));
-    let label = monitor["selector"]["matchExpressions"][0]["key"].as_str().expect("a label");
-    assert_eq!(monitor["selector"], json!({"matchExpressions": [{"key": label, "operator": "Exists"}]}));
-    let endpoint = &monitor["podMetricsEndpoints"][0];
-    let mut targets = Vec::new();
-    for pod in cluster.list(&format!("/api/v1/pods?labelSelector={label}&fieldSelector=status.phase%3DRunning")) {
-        for container in pod["spec"]["containers"].as_array().expect("containers") {
-            let ports = container["ports"].as_array().into_iter().flatten();
-            for port in ports.filter(|port| port["name"] == endpoint["port"]) {
-                let namespace = &pod["metadata"]["namespace"];
-                let labels = json!({"namespace": namespace, "pod": name(&pod), "container": container["name"]});
-                let address = format!("{}:{}", pod::address(&pod), port["containerPort"]);
-                targets.push(json!({"targets": [address], "labels": labels}));
-            }
-        }
-    }
-    format!("- {}\n", json!({"job_name": "monitor", "metrics_path": endpoint["path"], "static_configs": targets}))
-}
-
-/// Returns the first query of a panel of the overview dashboard, for the app's lock.
-fn query(title: &str) -> String {
-    let file = package().join("charts/redleader-monitoring/files/dashboards/overview.json");
-    let dashboard: Value = serde_json::from_str(&std::fs::read_to_string(file).expect("the dashboard")).expect("JSON");
-    let panel = dashboard["panels"].as_array().expect("panels").iter().find(|panel| panel["title"] == title);
-    let expression = panel.expect("the panel")["targets"][0]["expr"].as_str().expect("a query").to_owned();
-    let variables =
-        [("$cluster", ""), ("$job", "monitor"), ("$namespace", "inject-scrape"), ("$lock", "my-app"), ("$pod", ".*")];
-    variables.iter().fold(expression, |expression, (variable, value)| expression.replace(variable, value))
 }
