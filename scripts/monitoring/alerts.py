@@ -2,8 +2,9 @@
 
 from dataclasses import dataclass
 
-from promql import LOCK, REDIS, per_lock, total
-from records import ALL, ELECTIONS, LATE_EXTENDS, LEADERS, LED, NODES, READY, SEEN, SIGNALS, SPARE, STARTED, fresh
+from promql import LOCK, REDIS, merged, per_lock, rises
+from records import (ALL, ALL_NODES, ELECTIONS, LATE_EXTENDS, LEADERS, LEADING, LED, READY, SIGNALS, SPARE, STARTED,
+                     fresh)
 from states import NO_LEADER, NO_REPLICAS, OTHER_ELECTOR, TWO_LEADERS, above_quorum, in_state
 
 
@@ -41,6 +42,7 @@ PERCENTAGE, DURATION = "{{ $value | humanizePercentage }}", "{{ $value | humaniz
 
 PER_NODE, PER_POD = "cluster, namespace, node", "cluster, namespace, pod"
 HELD_ELSEWHERE = per_lock(in_state(OTHER_ELECTOR, SIGNALS))
+STARTED_PODS = STARTED + '{pod!=""}'
 MISMATCH = "redleader_list_mismatch"
 
 
@@ -49,24 +51,24 @@ def publish_errors(window: str) -> str:
     return f"sum by ({PER_POD}, target) (max by ({PER_POD}, target, code) ({errors}))"
 
 
-def proxy_failures(window: str) -> str:
-    failures = ALL.lock("proxy_requests_total", 'outcome=~"unavailable|failed"')
-    return f"sum by ({LOCK}) ({total(f'{LOCK}, outcome', f'increase({failures}[{window}])')})"
+def proxy_requests(outcomes: str) -> str:
+    """Returns a rate, because increase() in VictoriaMetrics counts old requests again if a target label changes."""
+    requests = ALL.lock("proxy_requests_total", f'outcome=~"{outcomes}"')
+    return per_lock(f"rate({requests}[2m])", "sum")
 
 
 def app_failures(window: str) -> str:
     """Counts the step-downs that the app caused. Without the proxy, a command that exits may be a periodic job."""
     failed = ALL.lock("stepdowns_total", 'reason=~"app-unhealthy|hook-failed"')
     exited = ALL.lock("stepdowns_total", 'reason="child-exited"')
-    either = ALL.lock("stepdowns_total", 'reason=~"app-unhealthy|hook-failed|child-exited"')
-    counted = (f"\n  (changes({either}[{window}])\n    - resets({either}[{window}]))\n"
-               f"  and ({failed}\n    or {exited} and ignoring (reason) redleader_proxy_connections)\n")
+    either = f"\n  {failed}\n  or {exited} and ignoring (reason) redleader_proxy_connections\n"
     # The chart rejects additional labels that a rule groups by, so `by (reason)` could break a user's values.
-    return total(LOCK, f"sum without (reason) ({counted})")
+    failures = merged("lock", f"sum without (reason) ({either})")
+    return per_lock(f"{rises(failures, window)} and {failures}", "sum")
 
 
-def restarts(window: str) -> str:
-    return total(LOCK, f"changes({STARTED}[{window}])")
+def restarts(window: str, started: str = STARTED) -> str:
+    return rises(merged("lock", started), window)
 
 
 def colocated_nodes() -> str:
@@ -159,8 +161,8 @@ ALERTS = (
                 "failures. A rollout that keeps the targets' labels restarts each replica once, so one replica has to "
                 "restart again. Hosts keep their labels in every rollout, and get one more restart.",
         name="RedleaderReplicasRestarting",
-        expr=f"{restarts('1h')} > 2\nand {restarts('20m')} > 0\n"
-             f'and on ({LOCK}) (changes({STARTED}{{pod!=""}}[1h]) > 1\n  or changes({STARTED}[1h]) > 2)',
+        expr=f"{per_lock(restarts('1h'), 'sum')} > 2\nand {per_lock(restarts('20m'), 'sum')} > 0\n"
+             f"and on ({LOCK}) ({restarts('1h', STARTED_PODS)} > 1\n  or {restarts('1h')} > 2)",
         summary=f"The replicas of {NAME} keep restarting",
         description=f"The replicas of {FULL_NAME} restarted at least {VALUE} times within an hour. A wrapped app "
                     "probably keeps crashing or failing a check. Find the restarts with `kubectl get pods`, and their "
@@ -191,7 +193,7 @@ ALERTS = (
         comment="A Lease, and a list of one or two Redis nodes, never has a spare node. A warning, because one Redis "
                 "node raises it for all of its locks. RedleaderNoLeader pages if the quorum is lost.",
         name="RedleaderQuorumAtRisk",
-        expr=f"{SPARE} <= 0\nand {above_quorum(ALL, NODES)} > 0",
+        expr=f"{SPARE} <= 0\nand {above_quorum(ALL, ALL_NODES)} > 0",
         wait="10m",
         summary=NAME + " has {{ if lt $value 0.0 }}no quorum of Redis nodes{{ else }}no spare Redis node{{ end }}",
         description=f"For ten minutes, so many Redis nodes of {FULL_NAME} have been down or in quarantine that "
@@ -244,9 +246,11 @@ ALERTS = (
                     "permission.",
     ),
     Alert(
-        comment="A crash fails the requests in flight only once, so the failures have to continue for five minutes.",
+        comment="A crash fails the requests in flight only once, so the failures have to continue for five minutes. "
+                "Clients that give up on a held request count only while no other request gets through.",
         name="RedleaderProxyFailing",
-        expr=f"{proxy_failures('2m')} > 0",
+        expr=f"{proxy_requests('unavailable|failed')} > 0\n"
+             f"or {proxy_requests('abandoned')} > 0\nunless {proxy_requests('served|forwarded')} > 0",
         wait="5m",
         summary=f"The proxy of {NAME} fails requests",
         description=f"For five minutes, the proxy of {FULL_NAME} has failed requests, because no leader or app "
@@ -256,7 +260,7 @@ ALERTS = (
     Alert(
         comment="A pod that has never been Ready gets 15 minutes, because the app's image may still be pulled.",
         name="RedleaderLeaderNotReady",
-        expr=f"count by ({LOCK}, pod) ({SEEN})\nand on ({PER_POD}) {READY} == 0\n"
+        expr=f"count by ({LOCK}, pod) ({LEADING})\nand on ({PER_POD}) {READY} == 0\n"
              f"and on ({PER_POD}) (max_over_time({READY}[15m]) == 1 or {READY} offset 15m)",
         wait="2m",
         severity="critical",

@@ -2,10 +2,10 @@
 
 from grafana import (Json, Panel, Queries, Visual, bars, dashboard, label_variable, mappings, override, stat,
                      thresholds, timeline, visualize)
-from promql import LOCK, Scope, counted_elections, elections, growth, mean_rate, per_lock, relabel, total
+from promql import LOCK, Scope, counted_elections, elections, growth, mean_rate, per_lock, relabel, rises, total
 from states import (BACKEND_STATES, HEALTHY, LEADER, LEADER_NOT_SCRAPED, LOCK_STATES, NO_LEADER, NO_REPLICAS,
-                    OTHER_ELECTOR, TWO_LEADERS, UNKNOWN, WARNING, LockState, backend_state, in_state, lock_state,
-                    raw_signals, worst_lock_state)
+                    OTHER_ELECTOR, TWO_LEADERS, UNKNOWN, WARNING, LockState, backend_state, in_state, latest,
+                    lock_state, raw_signals, worst_lock_state)
 
 ALL = Scope(('cluster=~"$cluster"', 'job=~"$job"', 'namespace=~"$namespace"'), ('lock=~"$lock"',))
 SIGNALS = raw_signals(ALL)
@@ -45,8 +45,8 @@ def counts() -> list[Visual]:
 def holder() -> str:
     """Returns one name per lock, because a second would duplicate the lock's row."""
     names = [state.names(ALL) for state in (LEADER, OTHER_ELECTOR) if state.names]
-    listed = f"\nor on ({LOCK}) ".join([*names, LEADER_NOT_SCRAPED.condition(SIGNALS)])
-    return f"topk by ({LOCK}) (1, group by ({LOCK}, holder) ({listed}))"
+    listed = f"\nor on ({LOCK}) ".join([*names, latest(ALL, LEADER_NOT_SCRAPED.condition(SIGNALS))])
+    return f"group by ({LOCK}, holder) ({listed})"
 
 
 def table() -> Visual:
@@ -57,7 +57,7 @@ def table() -> Visual:
         "Backend": backend_state(ALL),
         "Leader since": per_lock(ALL.lock("leader_since_timestamp_seconds"), "max") + " * 1000",
         "Extend latency": mean_rate(ALL, LOCK, "extend_duration_seconds", "5m"),
-        "Elections (1 h)": elections(f"changes({token}[1h:15s])", counted_elections(ALL, "1h")),
+        "Elections (1 h)": elections(rises(token, "1h"), counted_elections(ALL, "1h")),
         "Replicas": f"{total(LOCK, f'0 * {SIGNALS.replicas} + 1')} or 0 * {per_lock(SIGNALS.known)}",
     }
     # A null or missing label must give an empty value in this link, so the table has no default `noValue`.
@@ -65,7 +65,9 @@ def table() -> Visual:
                         for name in ("Cluster", "Namespace", "Lock"))
     url = "/d/redleader-overview?${__url_time_range}&var-datasource=${datasource}" + selection
     filled = {"type": "color-background", "mode": "basic"}
-    text, number = {"unit": "string", "custom.wrapText": True}, {"custom.filterable": False}
+    # Grafana 11.6 and 12.0 read `wrapText` from the cell options.
+    text = {"unit": "string", "custom.wrapText": True, "custom.cellOptions": {"type": "auto", "wrapText": True}}
+    number = {"custom.filterable": False}
     # Each column has its field in the merged results, its heading and its settings. Names wrap, because replicas differ
     # only in the last characters of theirs. The widths fit a window of 1440 pixels.
     columns: list[tuple[str, str, Json]] = [
@@ -99,14 +101,14 @@ def table() -> Visual:
 
 def history() -> list[Visual]:
     token = per_lock(f"{ALL.lock('fencing_token')} and {ALL.lock('leader_since_timestamp_seconds')}", "max")
-    elected = growth(ALL.lock("transitions_total", 'event="elected"'))
+    elected = growth("lock", ALL.lock("transitions_total", 'event="elected"'))
     down = ALL.of_lock(f"min_over_time({ALL.replica('node_up')}[$__interval])", "$__interval")
     return [
         timeline(Panel(8, "Locks without exactly one leader", 24, 10, "The worst state of each lock in each step. A "
                        "row is blank while its lock has one leader."),
                  by_path(f"({worst_lock_state(ALL)}) != {LEADER.code}"), LOCK_STATES, empty="None reported"),
         bars(Panel(9, "Elections", 12, 8, "The ten locks with the most elections in each step."),
-             by_path(f"topk(10, {elections(f'changes({token}[$__interval:15s])', elected)} > 0)"), HEALTHY),
+             by_path(f"topk(10, {elections(rises(token, '$__interval'), elected)} > 0)"), HEALTHY),
         bars(Panel(10, "Backend outages", 12, 8, "The number of replicas that cannot reach a Redis node or a Lease."),
              by_path(total("cluster, namespace, node", f"1 - ({down})") + " > 0", "node"), WARNING),
     ]

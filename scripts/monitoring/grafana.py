@@ -73,10 +73,13 @@ def override(name: str, properties: Json) -> Json:
 
 def visualize(panel: Panel, kind: str, queries: Queries, defaults: Json, options: Json, *,
               overrides: Sequence[Json] = (), **settings: object) -> Visual:
-    instant = kind in ("stat", "table", "piechart")
+    instant = kind in ("stat", "table")
     mode: dict[str, object] = {"instant": instant, "range": not instant}
-    if kind in ("table", "heatmap"):
+    if kind == "table":
         mode["format"] = kind
+    if any("$__rate_interval" in query for query in queries.values()):
+        # That interval is at least four minimum steps, and must hold two samples that are a minute apart.
+        mode["interval"] = "30s"
     targets: list[Json] = [
         {"refId": ref, "editorMode": "code", "expr": query, "legendFormat": legend, **mode}
         for ref, (legend, query) in zip(ascii_uppercase, queries.items())
@@ -113,10 +116,12 @@ def bars(panel: Panel, queries: Queries, colour: str, *, unit: str = "short", ov
 
 
 def timeline(panel: Panel, queries: Queries, states: Iterable[State], *, empty: str = "Not reported") -> Visual:
+    """Shows states. Each step is a few pixels wide, so that a state of one step is visible in any time range."""
     custom = {"fillOpacity": 80, "lineWidth": 0, "spanNulls": False}
     config = {"color": fixed(UNKNOWN), "unit": "none", "noValue": empty, "mappings": mappings(states), "custom": custom}
-    options = {"alignValue": "center", "legend": LEGEND, "mergeValues": True, "rowHeight": 0.8, "showValue": "auto"}
-    return visualize(panel, "state-timeline", queries, config, options, interval="15s")
+    options = {"alignValue": "center", "legend": LEGEND, "mergeValues": True, "rowHeight": 0.8, "showValue": "auto",
+               "perPage": 20}
+    return visualize(panel, "state-timeline", queries, config, options, interval="15s", maxDataPoints=200)
 
 
 def arrange(panels: Sequence[Visual], top: int) -> tuple[list[Json], int]:

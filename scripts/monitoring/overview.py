@@ -1,10 +1,10 @@
 """The Overview dashboard, which shows one lock."""
 
-from grafana import (DATASOURCE, LAST_VALUE, Json, Panel, Row, Visual, bars, dashboard, fixed, label_variable, lines,
-                     mappings, override, shades, stat, thresholds, timeline, visualize)
-from promql import REDIS, TARGET, Scope, growth, mean, mean_rate, per_replica, quantile, relabel, total
+from grafana import (DATASOURCE, Json, Panel, Row, Visual, bars, dashboard, fixed, label_variable, lines, mappings,
+                     override, shades, stat, thresholds, timeline)
+from promql import REDIS, TARGET, Scope, growth, mean, mean_rate, merged, per_replica, quantile, relabel, total
 from states import (BACKEND_STATES, FAILURE, HEALTHY, LOCK_STATES, NO_REPLICAS, UNKNOWN, WARNING, State, backend_state,
-                    raw_signals, spare_nodes, worst_lock_state)
+                    raw_signals, worst_lock_state)
 
 # Grafana does not escape a single-value variable for a regular expression, so those are matched with `=`.
 CLUSTER, NAMESPACE, JOB, NAME = 'cluster="$cluster"', 'namespace="$namespace"', 'job=~"$job"', 'lock="$lock"'
@@ -17,22 +17,20 @@ FAILED = 'outcome!="ok"'
 # The colour of series that are neither good nor bad, and must differ from the blue ones.
 NEUTRAL = "purple"
 LIMIT: Json = {"color": fixed(FAILURE), "custom.lineStyle": {"fill": "dash", "dash": [8, 8]}}
-# Replicas before 0.4.0 do not export their timeout.
-TIMEOUT = {"request timeout": f"max({ALL.lock('node_timeout_seconds')}) "
-                              f"or $node_timeout * group({ALL.lock('is_leader')})"}
-NO_EXTENDS, REDIS_ONLY = "No extends reported", "No Redis node reported"
+TIMEOUT = {"request timeout": f"max({ALL.lock('node_timeout_seconds')})"}
+NO_EXTENDS = "No extends reported"
 
 
 def events(labels: str, counter: str, *matchers: str) -> str:
-    return total(labels, growth(PODS.lock(counter, *matchers))) + " > 0"
+    return total(labels, growth(labels, PODS.lock(counter, *matchers))) + " > 0"
 
 
 def replica_events(labels: str, counter: str) -> str:
-    return total(labels, PODS.of_lock(growth(PODS.replica(counter)), STEP)) + " > 0"
+    return total(labels, PODS.of_lock(growth(labels, PODS.replica(counter)), STEP)) + " > 0"
 
 
 def mean_per_bar(histogram: str) -> str:
-    sums, counts = (total("lock", growth(PODS.lock(histogram + end))) for end in ("_sum", "_count"))
+    sums, counts = (total("lock", growth("lock", PODS.lock(histogram + end))) for end in ("_sum", "_count"))
     return f"{sums} / ({counts} > 0)"
 
 
@@ -54,6 +52,44 @@ def lock_holder() -> str:
     return "\nor on () ".join(cases)
 
 
+def last_time(series: str) -> str:
+    """Returns the last time within the dashboard's range at which each series existed."""
+    return f"max_over_time((0 * ({series}) + time())[$__range:15s])"
+
+
+def last_change() -> str:
+    """Returns one series, whose label `reason` says how the last leadership ended."""
+    def value(labels: str, counter: str, offset: str = "") -> str:
+        # The window bridges the gap between two series of a pod whose target labels change.
+        return merged(labels, f"last_over_time({counter}[2m]{offset})")
+
+    def earlier(labels: str, counter: str) -> str:
+        return value(labels, counter, " offset 15s")
+
+    token = ALL.lock("fencing_token")
+    leadership = f'count_values("token", max({token} and {ALL.lock("leader_since_timestamp_seconds")}))'
+    # A leadership whose token a standby still reports has not ended, even if its leader is not scraped.
+    ended = f'max({last_time(leadership)} <= time() - 15 unless count_values("token", {token}))'
+
+    stepdowns = ALL.lock("stepdowns_total")
+    stepped_down = last_time(f"{value('reason', stepdowns)} > {earlier('reason', stepdowns)}")
+    # A leader that exits is rarely scraped again, but its successor reports the gap, maybe in its very first scrape.
+    # Prometheus 3 stores this bound as 1.0.
+    short_gaps = ALL.lock("failover_gap_seconds_bucket", 'le=~"1|1[.]0"')
+    handovers = value("lock", short_gaps)
+    handed_over = last_time(f"{handovers} > 0 unless {handovers} <= {earlier('lock', short_gaps)}")
+
+    cases = {
+        # A second scraper may show the leadership for one step longer.
+        "Step-down: $1": f"topk(1, max by (reason) ({stepped_down})) >= scalar({ended}) - 15",
+        "Handover": f"max({handed_over}) > {ended}",
+        "Leader disappeared": ended,
+        "None in this time range": "vector(1)",
+    }
+    named = (relabel(f"group by (reason) ({case})", "reason", text, "(.*)") for text, case in cases.items())
+    return "\nor on () ".join(named)
+
+
 def extend_latency(scope: Scope, window: str) -> dict[str, str]:
     return {
         "average": mean_rate(scope, "lock", "extend_duration_seconds", window),
@@ -62,35 +98,43 @@ def extend_latency(scope: Scope, window: str) -> dict[str, str]:
 
 
 def current_state() -> list[Visual]:
-    failed = total("outcome", growth(ALL.lock("extend_attempts_total", FAILED), "5m"))
+    failed = total("outcome", growth("outcome", ALL.lock("extend_attempts_total", FAILED), "5m"))
     return [
-        stat(Panel(2, "Lock holder", 10, 4, "The holder of the lock, regardless of the selected pods."),
+        stat(Panel(2, "Lock holder", 12, 3, "The holder of the lock, regardless of the selected pods."),
              {"{{holder}}": lock_holder()}, text="name", fill="background", empty="Unknown",
              colours=thresholds(UNKNOWN, *sorted((state.code, state.colour) for state in LOCK_STATES))),
-        stat(Panel(30, "Extend latency", 8, 4, "The duration of extends in the last five minutes, including failed "
+        stat(Panel(30, "Extend latency", 12, 3, "The duration of extends in the last five minutes, including failed "
                    "ones, and their number if any failed. The p99 is estimated from buckets."),
              {**extend_latency(ALL, "5m"), "failed": f"sum({failed}) > 0"},
              unit="s", decimals=1, text="value_and_name", empty=NO_EXTENDS, colours=thresholds(UNKNOWN, (0, HEALTHY)),
              overrides=[override("failed", {"unit": "none", "decimals": 0, "color": fixed(WARNING)})]),
-        stat(Panel(35, "Backend health", 6, 4, "The state of the Redis nodes or the Lease, as the replicas report it. "
-                   "A Lease is unavailable if the API server is down or rejects requests."),
+        stat(Panel(3, "Leader since", 6, 3, "The start of the current leadership."),
+             {"since": f"max({ALL.lock('leader_since_timestamp_seconds')}) * 1000"}, unit="dateTimeFromNow"),
+        stat(Panel(38, "Last leader change", 6, 3, "The reason that the previous leader reported. Without a report, it "
+                   "is a handover if the successor led within a second, as in a rollout. Otherwise the leader "
+                   "disappeared, as in a crash."),
+             {"{{reason}}": last_change()}, text="name"),
+        stat(Panel(35, "Backend health", 12, 3, "The state of the Redis nodes or the Lease, as the replicas report "
+                   "it. A Lease is unavailable if the API server is down or rejects requests."),
              {"backend": backend_state(ALL)}, fill="background", empty="Unknown", mappings=mappings(BACKEND_STATES)),
     ]
 
 
 def history() -> list[Visual]:
-    standby, leader = State(10, "Standby", "super-light-blue"), State(11, "Leader", HEALTHY)
+    leader = State(11, "Leader", HEALTHY)
+    # A step may be longer than a leadership, or shorter than the scrape interval.
+    led = f"(max_over_time({PODS.lock('is_leader')}[{STEP}]) or {PODS.lock('is_leader')}) == 1"
     nodes = [State(0, "Available", HEALTHY), State(1, "In quarantine", WARNING), State(2, "Unavailable", FAILURE)]
     node_state = f"(2 * (1 - {PODS.replica('node_up')}) > 0 or {PODS.replica('node_quarantined')})"
     worst_node_state = f"max by (node) ({node_state} and on ({TARGET}) {PODS.lock('is_leader')})"
     points = {"color": fixed(WARNING), "custom.showPoints": "always", "custom.pointSize": 7}
     return [
-        timeline(Panel(9, "Lock holder history", 12, 8, "The first row is the worst state of the lock in each step. "
-                       "The other rows are replicas, with gaps where they were not scraped."),
+        timeline(Panel(9, "Lock holder history", 12, 10, "The first row is the worst state of the lock in each step. "
+                       "The other rows are the replicas that led at some time in a step."),
                  {"lock": worst_lock_state(ALL),
-                  "{{replica}}": f"{standby.code} + {per_replica('max', PODS.lock('is_leader'))}"},
-                 [*LOCK_STATES, standby, leader]),
-        lines(Panel(36, "Extend latency history", 12, 8, "The duration of all extends, and the average of failed "
+                  "{{replica}}": f"{leader.code} * {per_replica('max', led)}"},
+                 [*LOCK_STATES, leader]),
+        lines(Panel(36, "Extend latency history", 12, 10, "The duration of all extends, and the average of failed "
                     "ones. An extend on a Lease may take two request timeouts. The scale is logarithmic."),
               {**extend_latency(PODS, RATE),
                "failed extends": mean_rate(PODS, "lock", "extend_duration_seconds", RATE, FAILED), **TIMEOUT},
@@ -104,19 +148,11 @@ def history() -> list[Visual]:
 
 
 def leadership() -> list[Visual]:
-    expiry, extended = ALL.lock("lease_expiry_timestamp_seconds"), ALL.lock("last_extend_timestamp_seconds")
     versions = f"{PODS.replica('build_info')} and on ({TARGET}) {PODS.lock('is_leader')}"
     return [
-        stat(Panel(3, "Leader since", 6, 4, "The start of the current leadership."),
-             {"since": f"max({ALL.lock('leader_since_timestamp_seconds')}) * 1000"}, unit="dateTimeFromNow"),
-        stat(Panel(5, "Validity left", 6, 4, "The fraction of the validity that was left at the last scrape. At 0 %, "
-                   "the leadership ends. This compares the leader's clock with that of Prometheus."),
-             {"left": f"clamp(max(({expiry} - timestamp({expiry})) / ({expiry} - {extended})), 0, 1)"},
-             unit="percentunit", decimals=0,
-             colours=thresholds(UNKNOWN, (0, FAILURE), (0.15, WARNING), (0.3, HEALTHY))),
-        stat(Panel(4, "Fencing token", 6, 4, "The token of the current leadership."),
+        stat(Panel(4, "Fencing token", 12, 3, "The token of the current leadership."),
              {"token": f"max({ALL.lock('fencing_token')})"}, decimals=0),
-        stat(Panel(7, "Replicas by version", 6, 4, "The number of replicas that run each version."),
+        stat(Panel(7, "Replicas by version", 12, 3, "The number of replicas that run each version."),
              {"{{version}}": total("version", versions)}, text="value_and_name"),
         bars(Panel(10, "Step-downs by reason", 12, 7, "Voluntary step-downs are blue. A replica that exits before its "
                    "next scrape reports none, as is usual with --exit-on-failure."),
@@ -137,21 +173,15 @@ def leadership() -> list[Visual]:
 
 
 def extends() -> list[Visual]:
-    buckets = f"increase({PODS.lock('extend_duration_seconds_bucket')}[{RATE}])"
     late, count = PODS.lock("extend_margin_ratio_bucket", 'le="0.3"'), PODS.lock("extend_margin_ratio_count")
     return [
-        visualize(Panel(15, "Extend latency distribution", 8, 8, "The number of extends in each latency bucket."),
-                  "heatmap", {"{{le}}": total("le", f"sum without (outcome) ({buckets})")},
-                  {"unit": "short", "noValue": NO_EXTENDS},
-                  {"calculate": False, "cellGap": 1, "color": {"mode": "scheme", "scheme": "Blues", "steps": 64},
-                   "filterValues": {"le": 1e-9}, "yAxis": {"unit": "s"}}, interval="1m"),
-        lines(Panel(17, "Extend margin", 8, 8, "The fraction of the validity that was left when an extend was "
+        lines(Panel(17, "Extend margin", 12, 8, "The fraction of the validity that was left when an extend was "
                     "confirmed. An extend with 30 % or less is late."),
               {"average margin": mean_rate(PODS, "lock", "extend_margin_ratio", RATE),
                "late extends": mean("lock", f"rate({late}[{RATE}])", f"rate({count}[{RATE}])")},
               unit="percentunit", min=0, max=1, empty=NO_EXTENDS,
               overrides=[override("late extends", {"color": fixed(WARNING)})]),
-        lines(Panel(18, "Event loop lag", 8, 8, "The maximum within one to two minutes. More than a few milliseconds "
+        lines(Panel(18, "Event loop lag", 12, 8, "The maximum within one to two minutes. More than a few milliseconds "
                     "means that the replica gets too little CPU."),
               {"{{replica}}": per_replica("max", peak("event_loop_lag_seconds"))},
               unit="s", min=0, interval="1m"),
@@ -159,23 +189,16 @@ def extends() -> list[Visual]:
 
 
 def backend() -> list[Visual]:
-    series = (PODS.replica(f"node_command_duration_seconds_{end}", 'op="extend"') for end in ("sum", "count", "bucket"))
-    sums, counts, buckets = (PODS.of_lock(f"rate({one}[{RATE}])", RATE) for one in series)
-    errors = PODS.of_lock(f"increase({PODS.replica('node_errors_total')}[$__range])", "$__range")
+    series = (PODS.replica(f"node_command_duration_seconds_{end}", 'op="extend"') for end in ("sum", "count"))
+    sums, counts = (PODS.of_lock(f"rate({one}[{RATE}])", RATE) for one in series)
     return [
-        lines(Panel(16, "Request latency", 24, 8, "The latency of extend requests to each Redis node or the API "
-                    "server. The scale is logarithmic."),
-              {"{{node}} average": mean("node", sums, counts), "{{node}} p99": quantile("node", buckets), **TIMEOUT},
-              unit="s", empty=NO_EXTENDS, logarithmic=True,
-              overrides=[override("/ p99$/", {"color": shades(NEUTRAL)}), override("request timeout", LIMIT)]),
-        bars(Panel(23, "Errors by kind", 14, 8, "Failed requests to each Redis node or the Lease."),
+        # The buckets of this histogram are too wide for a percentile.
+        lines(Panel(16, "Request latency", 12, 8, "The average latency of extend requests to each Redis node or the "
+                    "API server. The scale is logarithmic."),
+              {"{{node}}": mean("node", sums, counts), **TIMEOUT},
+              unit="s", empty=NO_EXTENDS, logarithmic=True, overrides=[override("request timeout", LIMIT)]),
+        bars(Panel(23, "Errors by kind", 12, 8, "Failed requests to each Redis node or the Lease."),
              {"{{node}} {{kind}}": replica_events("node, kind", "node_errors_total")}, WARNING),
-        visualize(Panel(22, "Errors in the time range", 10, 8, "Failed requests to each Redis node or the Lease, "
-                        "including those of replicas that are gone."),
-                  "piechart", {"{{node}}": f"round(sum by (node) ({total('node, kind', errors)})) > 0"},
-                  {"color": shades(WARNING), "unit": "short", "decimals": 0, "noValue": "None reported"},
-                  {"pieType": "donut", "displayLabels": ["percent"], "reduceOptions": LAST_VALUE,
-                   "legend": {"displayMode": "table", "placement": "right", "showLegend": True, "values": ["value"]}}),
     ]
 
 
@@ -183,23 +206,12 @@ def redis_nodes() -> list[Visual]:
     def per_node(gauge: str) -> str:
         return f"max by (node) ({PODS.replica(gauge, REDIS)} and on ({TARGET}) {PODS.lock('is_leader')})"
 
-    on_redis = f"and on ({TARGET}) {PODS.replica('node_up', REDIS)}"
-    reachable = f"min_over_time({PODS.lock('quorum_reachable')}[{STEP}]) {on_redis}"
-    short = [State(-missing, f"No quorum: {missing} short", FAILURE) for missing in range(1, 5)]
     return [
-        stat(Panel(6, "Spare Redis nodes", 4, 7, "The number of Redis nodes that may still fail, as the best-connected "
-                   "replica reports it."),
-             {"spare": spare_nodes(ALL)}, empty=REDIS_ONLY, mappings=mappings(short),
-             colours=thresholds(UNKNOWN, (0, WARNING), (1, HEALTHY))),
-        lines(Panel(20, "Quorum", 12, 7, "The number of Redis nodes that answer each replica."),
-              {"{{replica}}": per_replica("min", reachable),
-               "required": f"max({PODS.lock('quorum_required')} {on_redis})"},
-              unit="none", min=0, decimals=0, interval="1m", empty=REDIS_ONLY, overrides=[override("required", LIMIT)]),
         bars(Panel(26, "Unsafe eviction policy", 8, 7, "Redis nodes whose memory limit and policy may evict the lock."),
              {"{{node}}": f"max by (node) ({peak('node_eviction_policy_bad')}) > 0"}, WARNING),
-        lines(Panel(24, "Clock offset", 12, 7, "The offset of each Redis node's clock from the median."),
+        lines(Panel(24, "Clock offset", 8, 7, "The offset of each Redis node's clock from the median."),
               {"{{node}}": per_node("node_clock_offset_seconds")}, unit="s"),
-        lines(Panel(25, "Clock drift", 12, 7, "The drift of each Redis node's clock against the replica's host. "
+        lines(Panel(25, "Clock drift", 8, 7, "The drift of each Redis node's clock against the replica's host. "
                     "Positive means faster, and the clock margin is 10 % by default."),
               {"{{node}}": per_node("node_clock_rate_ratio") + " - 1"}, unit="percentunit"),
     ]
@@ -236,9 +248,6 @@ def build() -> Json:
         label_variable("lock", "The name of the lock", [CLUSTER, NAMESPACE], multi=False),
         label_variable("job", "The scrape job", [CLUSTER, NAMESPACE, NAME], multi=True),
         label_variable("pod", "The replicas in the graphs", [CLUSTER, JOB, NAMESPACE, NAME], multi=True),
-        {"name": "node_timeout", "label": "Fallback timeout (s)", "type": "textbox", "query": "0.4",
-         "description": "The --node-timeout of replicas before 0.4.0, which do not export it",
-         "current": {"text": "0.4", "value": "0.4"}},
     ]
     elections = {
         "name": "Elections", "datasource": DATASOURCE, "enable": True, "iconColor": "light-blue",
@@ -247,9 +256,8 @@ def build() -> Json:
     }
     rows = [
         Row(8, "Leadership", leadership()),
-        Row(14, "Extends", extends()),
-        Row(37, "Backend requests", backend()),
-        Row(19, "Quorum and clocks (Redis backend only)", redis_nodes()),
+        Row(14, "Extends and backend requests", extends() + backend()),
+        Row(19, "Eviction and clocks (Redis backend only)", redis_nodes()),
         Row(27, "Publishing to Kubernetes", publishing()),
         Row(31, "Proxy", proxy()),
     ]

@@ -4,6 +4,8 @@ from dataclasses import dataclass
 
 # The labels that identify a lock. The charts substitute `clusterLabel` for the text `(cluster`, so it comes first.
 LOCK = "cluster, namespace, lock"
+# The labels that identify a replica. Other target labels may change, such as a copy of the pod's role label.
+REPLICA = "cluster, namespace, pod, instance"
 # The labels that identify one scrape target.
 TARGET = "cluster, namespace, job, pod, instance"
 # The Lease backend reports one node, "lease NAMESPACE/NAME". The name of a Redis node has no space.
@@ -29,7 +31,7 @@ class Scope:
 
     def of_lock(self, series: str, window: str) -> str:
         """Keeps the series of replicas that ran the selected lock within `window`, including deleted pods."""
-        return f"{series} and on ({TARGET}) last_over_time({self.lock('is_leader')}[{window}])"
+        return f"{series} and on ({REPLICA}) last_over_time({self.lock('is_leader')}[{window}])"
 
     def locks_with(self, series: str) -> str:
         """Returns the locks that have a replica among `series`."""
@@ -40,10 +42,33 @@ def per_lock(series: str, operator: str = "group") -> str:
     return f"{operator} by ({LOCK}) ({series})"
 
 
-def growth(counter: str, window: str = "$__interval") -> str:
-    """Returns the exact increase of a counter. increase() extrapolates, and misses events before the first scrape."""
-    last = f"last_over_time({counter}[{window}])"
-    return f"({last} - last_over_time({counter}[1h] offset {window}) >= 0 or {last})"
+def sampled_at(selector: str) -> str:
+    """Returns the time of each series' last sample. In VictoriaMetrics, timestamp() alone ignores staleness markers."""
+    return f"(timestamp({selector}) and {selector})"
+
+
+def merged(labels: str, series: str) -> str:
+    """Merges the series of each replica across scrape jobs and changes of target labels, and keeps `labels`."""
+    return f"max by ({REPLICA}, {labels}) ({series})"
+
+
+def growth(labels: str, counter: str, window: str = "$__interval") -> str:
+    """Returns the exact increase of each replica's counter, whose series differ in `labels`.
+
+    increase() extrapolates, and misses events before the first scrape.
+    """
+    def value(offset: str, *windows: str) -> str:
+        # Recent series take precedence, because one that has ended may have a larger value from before a restart.
+        samples = [counter + offset, *(f"last_over_time({counter}[{within}]{offset})" for within in windows)]
+        return "(" + " or ".join(merged(labels, series) for series in samples) + ")"
+
+    last = value("", window)
+    return f"({last} - {value(f' offset {window}', window, '1h')} >= 0 or {last})"
+
+
+def rises(series: str, window: str) -> str:
+    """Counts how often a value rose. changes() would count resets, and in VictoriaMetrics the start of a series."""
+    return f"resets((-{series})[{window}:15s])"
 
 
 def total(labels: str, series: str) -> str:
@@ -88,4 +113,4 @@ def elections(token_changes: str, counted: str) -> str:
 
 def counted_elections(scope: Scope, window: str) -> str:
     counter = scope.lock("transitions_total", 'event="elected"')
-    return f"changes({counter}[{window}]) - resets({counter}[{window}])"
+    return rises(merged("lock", counter), window)

@@ -1,8 +1,12 @@
-"""The recording rules. Their names are released, so they must keep working."""
+"""The recording rules. Their names are released, so they must keep working.
+
+vmalert stores results asynchronously, and may write no staleness markers for them. A rule therefore takes the present
+state from raw metrics, and compares recorded series with each other only if all were computed from raw metrics.
+"""
 
 from dataclasses import dataclass
 
-from promql import LOCK, Scope, counted_elections, elections, per_lock
+from promql import LOCK, Scope, counted_elections, elections, per_lock, rises, sampled_at
 from states import Signals, above_quorum, can_vote, confirmed_leaders, count_leaderships, leader_began
 
 ALL = Scope()
@@ -35,7 +39,7 @@ class Record:
 
 
 def fresh(metric: str, *matchers: str) -> str:
-    return f"(time() - timestamp({ALL.lock(metric, *matchers)}) < {FRESH_SECONDS})"
+    return f"(time() - {sampled_at(ALL.lock(metric, *matchers))} < {FRESH_SECONDS})"
 
 
 def remembered(name: str, expr: str, comment: str) -> Record:
@@ -43,9 +47,15 @@ def remembered(name: str, expr: str, comment: str) -> Record:
     return Record(name, f"{expr}\nor last_over_time({name}[1h]) > time() - 86400", comment)
 
 
+LEADING = (f"(timestamp(redleader_leader_since_timestamp_seconds) > time() - {FRESH_SECONDS}\n"
+           "  and redleader_is_leader == 1)")
+CONFIRMED_LEADERS = confirmed_leaders(f"last_over_time({SEEN}[1m])", f"last_over_time({BEGAN}[1m])")
+VOTING_NODES = f"sum without (node) ({can_vote(ALL)})"
+ALL_NODES = "count without (node) (redleader_node_up)"
+
 SIGNALS = Signals(
-    replicas=LEADERS,
-    leaders=f"{LEADERS} > 0",
+    replicas=per_lock(fresh("is_leader")),
+    leaders=per_lock(LEADING),
     leaders_at_once=f"max_over_time({AT_ONCE}[5m])",
     holders=fresh,
     known=SCRAPED,
@@ -54,37 +64,37 @@ SIGNALS = Signals(
 RECORDS = (
     Record(
         SEEN,
-        f"timestamp(redleader_leader_since_timestamp_seconds) > time() - {FRESH_SECONDS}\nand redleader_is_leader == 1",
+        LEADING,
         "The time of each leader's last sample. That sample still says 1 after a crash or a handover.",
     ),
     Record(
         BEGAN,
-        f"({leader_began(ALL)}\n  or redleader_leader_since_timestamp_seconds)\nand {SEEN}",
+        f"({leader_began(ALL)}\n  or redleader_leader_since_timestamp_seconds)\nand {LEADING}",
         "The start of each leadership on the clock of Prometheus, because the replica's clock may be wrong. It is late "
         "by one extend at most. If a scrape drops the time of the last extend, the replica's clock is used.",
     ),
-    Record(TOKEN, f"redleader_fencing_token and {SEEN}"),
+    Record(TOKEN, f"redleader_fencing_token and {LEADING}"),
     Record(
         CONFIRMED,
-        confirmed_leaders(f"last_over_time({SEEN}[1m])", f"last_over_time({BEGAN}[1m])"),
+        CONFIRMED_LEADERS,
         "Leaders that were sampled at least two seconds after the latest leadership began. The others may have handed "
         "over or died. This also holds for old samples, so a short overlap is found within a minute.",
     ),
     Record(
         AT_ONCE,
-        count_leaderships(f"last_over_time({TOKEN}[1m])", CONFIRMED)
-        + "\nor " + per_lock(f"count by ({LOCK}, pod, instance) ({CONFIRMED})", "count"),
+        count_leaderships(f"last_over_time({TOKEN}[1m])", CONFIRMED_LEADERS)
+        + "\nor " + per_lock(f"count by ({LOCK}, pod, instance) ({CONFIRMED_LEADERS})", "count"),
         "The number of simultaneous leaderships. Each has its own token, also if two jobs scrape its pod. If a scrape "
         "drops the tokens, pods are counted.",
     ),
-    Record(LEADERS, f"{AT_ONCE} > 1\nor {per_lock(SEEN)}\nor 0 * {per_lock(fresh('is_leader'))}"),
-    remembered(LED, f"0 * ({SIGNALS.leaders}) + time()", "The last time at which the lock had a leader, for a day."),
+    Record(LEADERS, f"{AT_ONCE} > 1\nor {SIGNALS.leaders}\nor 0 * {SIGNALS.replicas}"),
+    remembered(LED, f"0 * {SIGNALS.leaders} + time()", "The last time at which the lock had a leader, for a day."),
     remembered(SCRAPED, per_lock("timestamp(redleader_is_leader)", "max"),
                "The last time at which a replica of the lock was scraped, for a day."),
     Record(LATEST_TOKEN, per_lock("redleader_fencing_token", "max")),
     Record(
         ELECTIONS,
-        elections(f"changes({LATEST_TOKEN}[15m])", counted_elections(ALL, "15m")),
+        elections(rises(LATEST_TOKEN, "15m"), counted_elections(ALL, "15m")),
         "The larger of two exact counts. Tokens show the elections of replicas that crash and lose their counters. "
         "Counters show leaderships that begin and end between two scrapes.",
     ),
@@ -103,11 +113,11 @@ RECORDS = (
         "namespace_lock:redleader_extend_duration_seconds:p99_rate5m",
         f"histogram_quantile(0.99, sum by ({LOCK}, le) (rate(redleader_extend_duration_seconds_bucket[5m])))",
     ),
-    Record(VOTES, f"sum without (node) ({can_vote(ALL)})", "The nodes that can vote for each replica."),
-    Record(NODES, "count without (node) (redleader_node_up)"),
+    Record(VOTES, VOTING_NODES, "The nodes that can vote for each replica."),
+    Record(NODES, ALL_NODES),
     Record(
         SPARE,
-        above_quorum(ALL, VOTES),
+        above_quorum(ALL, VOTING_NODES),
         "The number of nodes that may still fail, as the best-connected replica reports it. One partitioned replica "
         "does not put the quorum at risk.",
     ),

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from promql import LEASE, LOCK, REDIS, TARGET, Scope, per_lock
+from promql import LEASE, LOCK, REDIS, Scope, per_lock, sampled_at
 
 # Blue instead of green, which readers with a red-green colour deficiency cannot tell from a failure.
 HEALTHY, WARNING, FAILURE, UNKNOWN = "blue", "orange", "red", "#808080"
@@ -11,7 +11,7 @@ HEALTHY, WARNING, FAILURE, UNKNOWN = "blue", "orange", "red", "#808080"
 
 @dataclass(frozen=True)
 class Signals:
-    """The inputs of the lock states. Dashboards read raw metrics, and alerts read recording rules."""
+    """The inputs of the lock states. Only those of the alerts may read recording rules."""
 
     replicas: str
     leaders: str
@@ -62,19 +62,24 @@ def count_leaderships(tokens: str, confirmed: str) -> str:
 
 def raw_signals(scope: Scope) -> Signals:
     replicas = scope.lock("is_leader")
-    seen = f"timestamp({scope.lock('leader_since_timestamp_seconds')})"
+    seen = sampled_at(scope.lock("leader_since_timestamp_seconds"))
     at_once = count_leaderships(scope.lock("fencing_token"), confirmed_leaders(seen, leader_began(scope)))
     return Signals(replicas, f"{replicas} == 1", at_once, scope.lock, f"last_over_time({replicas}[1d])")
 
 
 def all_leaders(scope: Scope) -> str:
-    return f"{scope.lock('holder_info')} and on ({TARGET}, lock) {scope.lock('leader_since_timestamp_seconds')}"
+    """Matches all target labels, because another scraper's sample of the same pod may name the previous holder."""
+    return f"({scope.lock('holder_info')} and ignoring (holder) {scope.lock('leader_since_timestamp_seconds')})"
+
+
+def latest(scope: Scope, holders: str) -> str:
+    """Keeps the holder with the highest token. After a handover, some last samples still name the previous one."""
+    tokens = f"{holders} * ignoring (holder) group_left () {scope.lock('fencing_token')}"
+    return f"topk by ({LOCK}) (1, {tokens} or {holders})"
 
 
 def latest_leader(scope: Scope) -> str:
-    """Ignores the previous leader, whose last sample still says that it leads."""
-    since = scope.lock("leader_since_timestamp_seconds")
-    return f"{all_leaders(scope)} == on ({LOCK}) group_left () {per_lock(since, 'max')}"
+    return latest(scope, all_leaders(scope))
 
 
 TWO_LEADERS = LockState(
@@ -83,11 +88,11 @@ TWO_LEADERS = LockState(
 LEADER = LockState(0, "One leader", HEALTHY, lambda signals: signals.leaders, "$1", latest_leader)
 OTHER_ELECTOR = LockState(
     1, "Held by another elector", WARNING, lambda signals: signals.holders("holder_info", 'holder="foreign"'),
-    "Held by another elector: $1", lambda scope: scope.lock("foreign_holder_info"),
+    "Held by another elector: $1", lambda scope: latest(scope, scope.lock("foreign_holder_info")),
 )
 LEADER_NOT_SCRAPED = LockState(
     2, "Unknown: leader not scraped", UNKNOWN, lambda signals: signals.holders("holder_info", 'holder!="foreign"'),
-    "Unknown: $1 is not scraped", lambda scope: scope.lock("holder_info"),
+    "Unknown: $1 is not scraped", lambda scope: latest(scope, scope.lock("holder_info")),
 )
 NO_LEADER = LockState(4, "No leader", FAILURE, lambda signals: signals.replicas)
 NO_REPLICAS = LockState(3, "Unknown: no replica reports", UNKNOWN, lambda signals: signals.known)
@@ -126,7 +131,8 @@ def can_vote(scope: Scope, *matchers: str) -> str:
 
 def above_quorum(scope: Scope, nodes: str) -> str:
     """Subtracts the quorum from a count per replica. One partitioned replica does not lower the result."""
-    return per_lock(f"{nodes} - ignoring (lock) group_right () {scope.lock('quorum_required')}", "max")
+    # A scrape may add the Kubernetes node as `node` to the series that lack this label.
+    return per_lock(f"{nodes} - ignoring (lock, node) group_right () {scope.lock('quorum_required')}", "max")
 
 
 def spare_nodes(scope: Scope) -> str:

@@ -13,8 +13,8 @@ groups:
       # The time of each leader's last sample. That sample still says 1 after a crash or a handover.
       - record: instance:redleader_leader_seen:timestamp
         expr: |
-          timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
-          and redleader_is_leader == 1
+          (timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1)
 
       # The start of each leadership on the clock of Prometheus, because the replica's clock may be wrong. It is late by
       # one extend at most. If a scrape drops the time of the last extend, the replica's clock is used.
@@ -22,11 +22,13 @@ groups:
         expr: |
           (timestamp(redleader_leader_since_timestamp_seconds) - clamp_min(redleader_last_extend_timestamp_seconds - redleader_leader_since_timestamp_seconds, 0)
             or redleader_leader_since_timestamp_seconds)
-          and instance:redleader_leader_seen:timestamp
+          and (timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1)
 
       - record: instance:redleader_leader_token:last
         expr: |
-          redleader_fencing_token and instance:redleader_leader_seen:timestamp
+          redleader_fencing_token and (timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1)
 
       # Leaders that were sampled at least two seconds after the latest leadership began. The others may have handed
       # over or died. This also holds for old samples, so a short overlap is found within a minute.
@@ -39,19 +41,23 @@ groups:
       # drops the tokens, pods are counted.
       - record: namespace_lock:redleader_leaders_at_once:count
         expr: |
-          count by (cluster, namespace, lock) (count_values by (cluster, namespace, lock) ("token", last_over_time(instance:redleader_leader_token:last[1m]) and instance:redleader_leader_confirmed:timestamp))
-          or count by (cluster, namespace, lock) (count by (cluster, namespace, lock, pod, instance) (instance:redleader_leader_confirmed:timestamp))
+          count by (cluster, namespace, lock) (count_values by (cluster, namespace, lock) ("token", last_over_time(instance:redleader_leader_token:last[1m]) and last_over_time(instance:redleader_leader_seen:timestamp[1m])
+          > on (cluster, namespace, lock) group_left () max by (cluster, namespace, lock) (last_over_time(instance:redleader_leader_since:timestamp[1m])) + 2))
+          or count by (cluster, namespace, lock) (count by (cluster, namespace, lock, pod, instance) (last_over_time(instance:redleader_leader_seen:timestamp[1m])
+          > on (cluster, namespace, lock) group_left () max by (cluster, namespace, lock) (last_over_time(instance:redleader_leader_since:timestamp[1m])) + 2))
 
       - record: namespace_lock:redleader_leaders:count
         expr: |
           namespace_lock:redleader_leaders_at_once:count > 1
-          or group by (cluster, namespace, lock) (instance:redleader_leader_seen:timestamp)
-          or 0 * group by (cluster, namespace, lock) ((time() - timestamp(redleader_is_leader) < 90))
+          or group by (cluster, namespace, lock) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1))
+          or 0 * group by (cluster, namespace, lock) ((time() - (timestamp(redleader_is_leader) and redleader_is_leader) < 90))
 
       # The last time at which the lock had a leader, for a day.
       - record: namespace_lock:redleader_led:timestamp
         expr: |
-          0 * (namespace_lock:redleader_leaders:count > 0) + time()
+          0 * group by (cluster, namespace, lock) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1)) + time()
           or last_over_time(namespace_lock:redleader_led:timestamp[1h]) > time() - 86400
 
       # The last time at which a replica of the lock was scraped, for a day.
@@ -68,8 +74,8 @@ groups:
       # Counters show leaderships that begin and end between two scrapes.
       - record: namespace_lock:redleader_elections:increase15m
         expr: |
-          max by (cluster, namespace, lock) (label_replace(changes(namespace_lock:redleader_fencing_token:max[15m]), "source", "token", "", "")
-          or sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (changes(redleader_transitions_total{event="elected"}[15m]) - resets(redleader_transitions_total{event="elected"}[15m]))))
+          max by (cluster, namespace, lock) (label_replace(resets((-namespace_lock:redleader_fencing_token:max)[15m:15s]), "source", "token", "", "")
+          or sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (resets((-max by (cluster, namespace, pod, instance, lock) (redleader_transitions_total{event="elected"}))[15m:15s]))))
 
       # The start of each replica's process, with the label of its lock. It shows restarts, which reset all counters.
       - record: instance:redleader_started:timestamp
@@ -99,7 +105,7 @@ groups:
       # not put the quorum at risk.
       - record: namespace_lock:redleader_votes_to_spare:max
         expr: |
-          max by (cluster, namespace, lock) (instance:redleader_votes:sum - ignoring (lock) group_right () redleader_quorum_required)
+          max by (cluster, namespace, lock) (sum without (node) (redleader_node_up * (1 - redleader_node_quarantined)) - ignoring (lock, node) group_right () redleader_quorum_required)
 
       # 1 if the replica's pod is Ready. This needs kube-state-metrics, scraped with honor_labels.
       - record: namespace_pod:redleader_ready:max
@@ -111,10 +117,11 @@ groups:
       # never had a leader gets 15 minutes, because its images may still be pulled.
       - alert: RedleaderNoLeader
         expr: |
-          (namespace_lock:redleader_leaders:count
-          unless on (cluster, namespace, lock) namespace_lock:redleader_leaders:count > 0
-          unless on (cluster, namespace, lock) (time() - timestamp(redleader_holder_info{holder="foreign"}) < 90)
-          unless on (cluster, namespace, lock) (time() - timestamp(redleader_holder_info{holder!="foreign"}) < 90))
+          (group by (cluster, namespace, lock) ((time() - (timestamp(redleader_is_leader) and redleader_is_leader) < 90))
+          unless on (cluster, namespace, lock) group by (cluster, namespace, lock) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1))
+          unless on (cluster, namespace, lock) (time() - (timestamp(redleader_holder_info{holder="foreign"}) and redleader_holder_info{holder="foreign"}) < 90)
+          unless on (cluster, namespace, lock) (time() - (timestamp(redleader_holder_info{holder!="foreign"}) and redleader_holder_info{holder!="foreign"}) < 90))
           and on (cluster, namespace, lock) (namespace_lock:redleader_led:timestamp or namespace_lock:redleader_leaders:count offset 15m)
         for: 1m
         labels:
@@ -129,11 +136,13 @@ groups:
       # A warning, because the other elector does the work during a migration. Only a Lease names its holder.
       - alert: RedleaderHeldByAnotherElector
         expr: |
-          group by (cluster, namespace, lock, holder) ((time() - timestamp(redleader_foreign_holder_info) < 90))
-          and on (cluster, namespace, lock) group by (cluster, namespace, lock) ((time() - timestamp(redleader_holder_info{holder="foreign"}) < 90)
-          unless on (cluster, namespace, lock) namespace_lock:redleader_leaders:count > 0)
-          or on (cluster, namespace, lock) group by (cluster, namespace, lock) ((time() - timestamp(redleader_holder_info{holder="foreign"}) < 90)
-          unless on (cluster, namespace, lock) namespace_lock:redleader_leaders:count > 0)
+          group by (cluster, namespace, lock, holder) ((time() - (timestamp(redleader_foreign_holder_info) and redleader_foreign_holder_info) < 90))
+          and on (cluster, namespace, lock) group by (cluster, namespace, lock) ((time() - (timestamp(redleader_holder_info{holder="foreign"}) and redleader_holder_info{holder="foreign"}) < 90)
+          unless on (cluster, namespace, lock) group by (cluster, namespace, lock) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1)))
+          or on (cluster, namespace, lock) group by (cluster, namespace, lock) ((time() - (timestamp(redleader_holder_info{holder="foreign"}) and redleader_holder_info{holder="foreign"}) < 90)
+          unless on (cluster, namespace, lock) group by (cluster, namespace, lock) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1)))
         for: 5m
         labels:
           severity: warning
@@ -203,17 +212,19 @@ groups:
       # of a fix resolves the alert.
       - alert: RedleaderAppFailing
         expr: |
-          sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (sum without (reason) (
-            (changes(redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed|child-exited"}[1h])
-              - resets(redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed|child-exited"}[1h]))
-            and (redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
-              or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections)
+          sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (sum without (reason) (
+            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
+          )))[1h:15s]) and max by (cluster, namespace, pod, instance, lock) (sum without (reason) (
+            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
           ))) > 2
-          and sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (sum without (reason) (
-            (changes(redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed|child-exited"}[20m])
-              - resets(redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed|child-exited"}[20m]))
-            and (redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
-              or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections)
+          and sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (sum without (reason) (
+            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
+          )))[20m:15s]) and max by (cluster, namespace, pod, instance, lock) (sum without (reason) (
+            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
           ))) > 0
         labels:
           severity: warning
@@ -229,10 +240,10 @@ groups:
       # keep their labels in every rollout, and get one more restart.
       - alert: RedleaderReplicasRestarting
         expr: |
-          sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (changes(instance:redleader_started:timestamp[1h]))) > 2
-          and sum by (cluster, namespace, lock) (max by (cluster, namespace, lock, pod, instance) (changes(instance:redleader_started:timestamp[20m]))) > 0
-          and on (cluster, namespace, lock) (changes(instance:redleader_started:timestamp{pod!=""}[1h]) > 1
-            or changes(instance:redleader_started:timestamp[1h]) > 2)
+          sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (instance:redleader_started:timestamp))[1h:15s])) > 2
+          and sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (instance:redleader_started:timestamp))[20m:15s])) > 0
+          and on (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (instance:redleader_started:timestamp{pod!=""}))[1h:15s]) > 1
+            or resets((-max by (cluster, namespace, pod, instance, lock) (instance:redleader_started:timestamp))[1h:15s]) > 2)
         labels:
           severity: warning
         annotations:
@@ -274,7 +285,7 @@ groups:
       - alert: RedleaderQuorumAtRisk
         expr: |
           namespace_lock:redleader_votes_to_spare:max <= 0
-          and max by (cluster, namespace, lock) (instance:redleader_nodes:count - ignoring (lock) group_right () redleader_quorum_required) > 0
+          and max by (cluster, namespace, lock) (count without (node) (redleader_node_up) - ignoring (lock, node) group_right () redleader_quorum_required) > 0
         for: 10m
         labels:
           severity: warning
@@ -353,10 +364,13 @@ groups:
             The {{ $labels.target }} that {{ $labels.pod }}{{ with $labels.namespace }} in {{ . }}{{ end }} publishes has been out of date for two minutes, or its requests keep failing. Clients that select the leader by it may reach the wrong pod. The log of redleader in that pod has the API server's response, such as a missing RBAC permission.
           runbook: docs/runbooks/RedleaderPublishFailing.md in the source of redleader
 
-      # A crash fails the requests in flight only once, so the failures have to continue for five minutes.
+      # A crash fails the requests in flight only once, so the failures have to continue for five minutes. Clients that
+      # give up on a held request count only while no other request gets through.
       - alert: RedleaderProxyFailing
         expr: |
-          sum by (cluster, namespace, lock) (sum by (cluster, namespace, lock, outcome) (max by (cluster, namespace, lock, outcome, pod, instance) (increase(redleader_proxy_requests_total{outcome=~"unavailable|failed"}[2m])))) > 0
+          sum by (cluster, namespace, lock) (rate(redleader_proxy_requests_total{outcome=~"unavailable|failed"}[2m])) > 0
+          or sum by (cluster, namespace, lock) (rate(redleader_proxy_requests_total{outcome=~"abandoned"}[2m])) > 0
+          unless sum by (cluster, namespace, lock) (rate(redleader_proxy_requests_total{outcome=~"served|forwarded"}[2m])) > 0
         for: 5m
         labels:
           severity: warning
@@ -370,7 +384,8 @@ groups:
       # A pod that has never been Ready gets 15 minutes, because the app's image may still be pulled.
       - alert: RedleaderLeaderNotReady
         expr: |
-          count by (cluster, namespace, lock, pod) (instance:redleader_leader_seen:timestamp)
+          count by (cluster, namespace, lock, pod) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1))
           and on (cluster, namespace, pod) namespace_pod:redleader_ready:max == 0
           and on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 1 or namespace_pod:redleader_ready:max offset 15m)
         for: 2m

@@ -21,7 +21,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="RedleaderAppFailing"}', value: 1}
       - expr: group by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 31m
+        eval_time: 30m
         exp_samples:
           - {labels: '{alertname="RedleaderAppFailing"}', value: 1}
       - expr: group by (alertname) (ALERTS{alertstate="firing"})

@@ -1,7 +1,7 @@
 # Tests of the alerts about nodes: `promtool test rules charts/redleader-monitoring/tests/*.yaml`.
 # The name of each test begins with the alert, and says whether it fires. Every other alert has to stay silent.
 rule_files: [../files/rules.yaml]
-evaluation_interval: 15s
+evaluation_interval: 1m
 tests:
   # `&leads` and the like are series that later tests use again.
   - name: "RedleaderNodeDown fires: one of five nodes is unavailable for a quarter of an hour"

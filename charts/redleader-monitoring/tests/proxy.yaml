@@ -31,13 +31,34 @@ tests:
       - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[15m]))
         eval_time: 15m
 
-  - name: "RedleaderProxyFailing is silent: malformed requests and clients that leave"
+  - name: "RedleaderProxyFailing is silent: malformed requests and clients that leave while others are served"
     interval: 15s
     input_series:
       - *leads
       - *since
       - {series: 'redleader_proxy_requests_total{namespace="prod", lock="job", pod="a", outcome="rejected"}', values: "0+5x60"}
-      - {series: 'redleader_proxy_requests_total{namespace="prod", lock="job", pod="a", outcome="abandoned"}', values: "0+5x60"}
+      - &abandoned {series: 'redleader_proxy_requests_total{namespace="prod", lock="job", pod="b", outcome="abandoned"}', values: "0+5x60"}
+      - {series: 'redleader_proxy_requests_total{namespace="prod", lock="job", pod="a", outcome="served"}', values: "0+1x60"}
     promql_expr_test:
       - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[15m]))
         eval_time: 15m
+
+  - name: "RedleaderProxyFailing fires: all clients give up on an app that is never ready"
+    interval: 15s
+    input_series:
+      - *abandoned
+      - {series: 'redleader_proxy_requests_total{namespace="prod", lock="job", pod="a", outcome="served"}', values: "7x24"}
+    promql_expr_test:
+      - expr: group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[6m]))
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="RedleaderProxyFailing"}', value: 1}
+
+  - name: "RedleaderProxyFailing is silent: one client leaves an idle app"
+    interval: 15s
+    input_series:
+      - {series: 'redleader_proxy_requests_total{namespace="prod", lock="job", pod="a", outcome="abandoned"}', values: "0 1x24"}
+      - {series: 'redleader_proxy_requests_total{namespace="prod", lock="job", pod="a", outcome="served"}', values: "7x24"}
+    promql_expr_test:
+      - expr: group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[6m]))
+        eval_time: 6m

@@ -1,7 +1,7 @@
 # Tests of each lock state on both backends: `promtool test rules charts/redleader-monitoring/tests/*.yaml`.
 # The lock "redis" is on Redis nodes, and the lock "lease" on a Lease. Every other alert has to stay silent.
 rule_files: [../files/rules.yaml]
-evaluation_interval: 15s
+evaluation_interval: 1m
 tests:
   - name: "RedleaderHeldByAnotherElector fires: client-go on the Lease, and go-redsync on Redis"
     interval: 15s

@@ -69,9 +69,21 @@ fn panels_have_unique_ids_and_deliberate_colours() {
             assert!(ids.insert(panel["id"].as_u64()), "{}: its id is not unique", panel["title"]);
             // Grafana's default palette starts with green, and includes red.
             let mode = panel["fieldConfig"]["defaults"]["color"]["mode"].as_str().unwrap_or("palette");
-            assert!(!mode.starts_with("palette") || panel["type"] == "heatmap", "{}", panel["title"]);
+            assert!(!mode.starts_with("palette"), "{}", panel["title"]);
         }
         assert!(!text.contains("green"), "not colour-blind safe");
+    }
+}
+
+#[test]
+fn table_columns_wrap_in_older_versions_of_grafana_too() {
+    let board = expanded(FLEET);
+    let columns = list(&board["panels"]).flat_map(|panel| list(&panel["fieldConfig"]["overrides"]));
+    let wraps = |column: &&Json| list(&column["properties"]).any(|option| option["id"] == "custom.wrapText");
+    let wrapped: Vec<&Json> = columns.filter(wraps).collect();
+    assert!(!wrapped.is_empty());
+    for column in wrapped {
+        assert!(list(&column["properties"]).any(|option| option["value"]["wrapText"] == true), "{column}");
     }
 }
 
@@ -83,7 +95,7 @@ fn is_constant_value(label: &str, value: &str) -> bool {
         "outcome" => value == "ok",
         "holder" => value == "foreign",
         "node" => value == "lease .*",
-        "le" => value == "0.3",
+        "le" => ["0.3", "1|1[.]0"].contains(&value),
         "event" => value == "elected",
         _ => false,
     }

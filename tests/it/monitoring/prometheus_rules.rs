@@ -348,18 +348,15 @@ fn an_alert_of_prometheus_fires_in_a_crash_loop_whatever_the_scrapes_see() {
 #[ignore = "needs Prometheus: make test"]
 fn the_prometheus_scenarios_detect_broken_rules() {
     let broken = [
-        (RULES.replacen(" > time() - 90", "", 1), "a dead leader without a staleness marker"),
+        (RULES.replace(" > time() - 90", ""), "a dead leader without a staleness marker"),
         (
-            RULES.replace(
-                "(time() - timestamp(redleader_holder_info{holder!=\"foreign\"}) < 90)",
-                "(redleader_holder_info)",
-            ),
+            RULES.replace("holder!=\"foreign\"}) < 90)", "holder!=\"foreign\"}))"),
             "a dead leader without a staleness marker",
         ),
         (RULES.replace("holder!=", "holder="), "failed scrapes of the leader"),
         (RULES.replace("timestamp > 120", "timestamp > 10"), "failed scrapes of all"),
         (RULES.replace("> time() - 86400", "> time()"), "all targets gone"),
-        (RULES.replace("[1m])) + 2\n", "[1m])) - 60\n"), "a handover of 1 s"),
+        (RULES.replace("[1m])) + 2", "[1m])) - 60"), "a handover of 1 s"),
         (RULES.replace("increase15m > 5", "increase15m > 2"), "a rollout"),
         (RULES.replace("(cluster, namespace, lock", "(lock"), "two releases in two namespaces"),
     ];

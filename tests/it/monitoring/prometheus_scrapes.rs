@@ -142,7 +142,9 @@ fn an_alert_fires_if_a_wrapper_keeps_exiting_with_its_app() {
     let port = Arc::new(Port::claim());
     let target = format!("{{targets: ['{}'], labels: {{pod: a}}}}", port.address());
     let job = format!("- job_name: redleader\n  static_configs: [{target}]\nrule_files: [rules.yaml]\n");
-    let rules = RULES.replace("interval: 15s", &format!("interval: {}ms", SCRAPE.as_millis()));
+    // This shortens the interval of the rules and the step of their subqueries.
+    let rules =
+        RULES.replace("15s", &format!("{}ms", SCRAPE.as_millis())).replace("[1h:", "[5m:").replace("[20m:", "[5m:");
     let prometheus = Prometheus::start(SCRAPE, &job, &[("rules.yaml", &rules)]);
     let alerts = || prometheus.query(r#"ALERTS{alertstate="firing"}"#);
     let directory = TempDir::new();

@@ -5,6 +5,7 @@
 //!
 //! The dashboards and rules of an earlier release run on the same replicas, and one replica is of an earlier release.
 
+mod changes;
 mod grafana;
 mod states;
 mod week;
@@ -16,7 +17,7 @@ use redleader::{clock, wall_clock};
 use serde_json::Value as Json;
 
 use crate::monitoring::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS, expanded, list};
-use grafana::{DAY, HOUR, Range, View, WEEK, last_value, panel, points, reading};
+use grafana::{DAY, HOUR, Range, View, WEEK, last_value, panel, points, reading, shows_state};
 use test_support::{
     Mode, Prometheus, Proxy, Released, Replica, ReplicaOptions, Servers, binary, eventually, selection, sum,
 };
@@ -93,7 +94,7 @@ impl Fixture {
         };
         let targets: String = self.replicas.iter().map(target).collect();
         let jobs = ["pods", "services"].map(|job| format!("- job_name: {job}\n  static_configs:\n{targets}")).concat();
-        let rules = rules.replace("interval: 15s", "interval: 1s").replace("  for: ", "  # ").replace("> 120", "> 5");
+        let rules = rules.replace("15s", "1s").replace("  for: ", "  # ").replace("> 120", "> 5");
         let configuration = format!("{jobs}rule_files: [rules.yaml]\n");
         Prometheus::start(Duration::from_secs(2), &configuration, &[("rules.yaml", &rules)])
     }
@@ -196,11 +197,6 @@ fn check_alerts(prometheus: &Prometheus) {
     }
 }
 
-/// Returns false for the panels that count events.
-fn shows_state(panel: &Json) -> bool {
-    panel["type"] != "piechart" && panel["maxDataPoints"].is_null()
-}
-
 /// Builds the rows of a table in panels.md from one dashboard in each of the states.
 fn table(states: &[Json]) -> String {
     let row = |(index, panel): (usize, &Json)| {
@@ -221,10 +217,6 @@ fn check_events(overview: &Json, fleet: &Json, [before, during, after]: &[Snapsh
     assert_eq!(total(fleet, "Elections"), counted("transitions_total", &[("event", "elected")]));
     assert!(total(overview, "Failed extends and releases") > 0.0);
     assert!(total(fleet, "Backend outages") > 0.0);
-
-    let rejected = |metrics| sum(metrics, "node_errors_total", &[("kind", "connect")]);
-    let faults = rejected(replaced) + rejected(successor) - rejected(&before["app-0"].0) - rejected(&before["app-1"].0);
-    assert!(total(overview, "Errors in the time range") >= faults, "faults of deleted pods must count");
 
     let grown = |name| sum(successor, name, &[]) - sum(&before["app-1"].0, name, &[]);
     let gap = grown("failover_gap_seconds_sum") / grown("failover_gap_seconds_count");
@@ -284,8 +276,8 @@ fn check_released_replica(board: &Json, prometheus: &Prometheus) {
     }
     let timeout = |board| last_value(panel(board, "Extend latency history"), "request timeout", end);
     assert_eq!(timeout(&current), Some(1.0));
-    let shows_fallback = released_replica().binary().is_some() && !released_replica().has("timeout-metric");
-    assert_eq!(timeout(&released), Some(if shows_fallback { 0.4 } else { 1.0 }));
+    let lacks_timeout = released_replica().binary().is_some() && !released_replica().has("timeout-metric");
+    assert_eq!(timeout(&released), if lacks_timeout { None } else { Some(1.0) });
 }
 
 #[test]

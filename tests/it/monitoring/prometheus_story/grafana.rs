@@ -38,9 +38,14 @@ impl View<'_> {
         let from = self.end - self.range.length;
         for panel in board["panels"].as_array_mut().unwrap() {
             let min_step = panel["interval"].as_str().map_or(0, seconds);
-            let step = min_step.max(if panel["maxDataPoints"].is_null() { self.range.step } else { self.range.bar });
+            let step = min_step.max(if shows_state(panel) { self.range.step } else { self.range.bar });
             for target in panel["targets"].as_array_mut().into_iter().flatten() {
-                let query = self.interpolate(target["expr"].as_str().unwrap(), step);
+                // A query's minimum step replaces the scrape interval of the data source, which defaults to 15 s.
+                let scrape = target["interval"].as_str().map_or(15, seconds);
+                let step = step.max(scrape);
+                let rate_interval = format!("{}s", (step + scrape).max(4 * scrape));
+                let query = target["expr"].as_str().unwrap().replace("$__rate_interval", &rate_interval);
+                let query = self.interpolate(&query, step);
                 let from = if target["instant"] == true { self.end } else { from };
                 let series = prometheus.query_range(&query, from, self.end, step);
                 let mut points = series.iter().flat_map(|series| &series.points);
@@ -74,12 +79,12 @@ impl View<'_> {
         });
         let variables = [
             ("$__interval", format!("{step}s")),
-            ("$__rate_interval", format!("{}s", (step + 15).max(60))),
             ("$__range", format!("{}s", self.range.length)),
             ("$cluster", if is_multi { ".*" } else { "" }.to_owned()),
             ("$job", ".*".to_owned()),
             ("$namespace", "prod".to_owned()),
             ("$pod", ".*".to_owned()),
+            // Only released dashboards have this variable.
             ("$node_timeout", "0.4".to_owned()),
             ("$lock", lock),
         ];
@@ -94,6 +99,11 @@ fn escape(text: &str, special: &str) -> String {
 fn seconds(interval: &str) -> u64 {
     let (number, unit) = interval.split_at(interval.len() - 1);
     number.parse::<u64>().unwrap() * if unit == "m" { 60 } else { 1 }
+}
+
+/// Returns false for the panels that count events.
+pub(super) fn shows_state(panel: &Json) -> bool {
+    panel["fieldConfig"]["defaults"]["custom"]["drawStyle"] != "bars"
 }
 
 pub(super) fn panel<'a>(board: &'a Json, title: &str) -> &'a Json {
@@ -116,7 +126,7 @@ pub(super) fn points(panel: &Json) -> impl Iterator<Item = (&Json, f64, f64)> {
 /// Describes a panel at the end of its range, in the words of panels.md.
 pub(super) fn reading(panel: &Json, end: u64) -> String {
     let config = &panel["fieldConfig"]["defaults"];
-    let now = points(panel).filter(|(_, at, value)| *at == end as f64 && (panel["type"] != "heatmap" || *value > 0.0));
+    let now = points(panel).filter(|(_, at, _)| *at == end as f64);
     let words: BTreeSet<String> = now.map(|(labels, _, value)| describe_point(panel, labels, value)).collect();
     let text = match (words.is_empty(), panel["type"] == "stat") {
         (false, _) => Vec::from_iter(words).join(", "),
@@ -136,7 +146,10 @@ fn describe_point(panel: &Json, labels: &Json, value: f64) -> String {
         "stat" if config["mappings"][0]["options"][value.to_string()].is_object() => mapped(&config["mappings"]),
         "state-timeline" => mapped(&config["mappings"]),
         "table" => mapped(&panel["fieldConfig"]["overrides"][0]["properties"][0]["value"]),
-        "stat" if panel["options"]["textMode"] == "name" => coloured(config, labels["holder"].as_str().unwrap(), value),
+        "stat" if panel["options"]["textMode"] == "name" => {
+            let label = panel["targets"][0]["legendFormat"].as_str().unwrap().trim_matches(['{', '}']);
+            coloured(config, labels[label].as_str().unwrap(), value)
+        }
         "stat" if config["unit"] == "none" && value < 100.0 => coloured(config, &value.to_string(), value),
         _ => "values".to_owned(),
     }

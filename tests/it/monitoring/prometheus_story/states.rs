@@ -56,7 +56,8 @@ fn samples(lock: &str, replicas: &[Replica], at: u64, text: &mut String) {
             add(&format!("extend_{metric}"), &format!(r#"{of_lock},outcome="no-quorum""#), failed * value);
         }
         let (prefix, nodes) = nodes.strip_prefix('L').map_or(("redis:", *nodes), |nodes| ("lease prod/app-", nodes));
-        add("quorum_required", &of_lock, nodes.len() as u64 / 2 + 1);
+        // Some scrape jobs add the Kubernetes node to the series that have no label `node`.
+        add("quorum_required", &format!(r#"{of_lock},node="worker""#), nodes.len() as u64 / 2 + 1);
         for (number, state) in nodes.chars().enumerate() {
             let node = format!(r#"node="{prefix}{number}""#);
             add("node_up", &node, (state != '-').into());
