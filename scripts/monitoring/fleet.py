@@ -71,13 +71,13 @@ def table() -> Visual:
     # Each column has its field in the merged results, its heading and its settings. Names wrap, because replicas differ
     # only in the last characters of theirs. The widths fit a window of 1440 pixels.
     columns: list[tuple[str, str, Json]] = [
-        ("Value #A", "State", {"mappings": mappings(LOCK_STATES), "custom.cellOptions": filled, "custom.width": 230}),
-        ("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.width": 160}),
+        ("Value #A", "State", {"mappings": mappings(LOCK_STATES), "custom.cellOptions": filled, "custom.width": 210}),
+        ("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.width": 220}),
         ("namespace", "Namespace", {**text, "custom.width": 120}),
-        ("holder", "Holder", {**text, "custom.minWidth": 200, "custom.inspect": True}),
+        ("holder", "Holder", {**text, "custom.minWidth": 220, "custom.inspect": True}),
         ("Value #C", "Backend", {"mappings": mappings(BACKEND_STATES), "noValue": "Unknown",
                                  "custom.cellOptions": {"type": "color-text"}, "custom.width": 170}),
-        ("Value #D", "Leader since", {**number, "unit": "dateTimeFromNow", "custom.width": 150}),
+        ("Value #D", "Leader since", {**number, "unit": "dateTimeFromNow", "custom.width": 135}),
         ("Value #E", "Extend latency", {**number, "unit": "s", "decimals": 1, "custom.width": 120}),
         ("Value #F", "Elections (1 h)", {**number, "custom.width": 115}),
         ("Value #G", "Replicas", {**number, "custom.width": 80}),
@@ -89,7 +89,7 @@ def table() -> Visual:
         "renameByName": {name: heading for name, heading, _ in columns},
     }
     return visualize(
-        Panel(6, "Locks, worst first", 24, 10, "A lock stays listed for a day after its last replica is gone. Of two "
+        Panel(6, "Locks, worst first", 24, 12, "A lock stays listed for a day after its last replica is gone. Of two "
               "leaders, the later one is named. Extend latency is the average of five minutes."),
         "table", queries,
         {**thresholds(UNKNOWN), "unit": "none", "custom": {"align": "left", "filterable": True, "minWidth": 90}},

@@ -93,7 +93,8 @@ def stat(panel: Panel, queries: Queries, *, unit: str = "none", empty: str = "No
          fill: str = "value", overrides: Sequence[Json] = (), colours: Json | None = None,
          **defaults: object) -> Visual:
     config = dict(colours or thresholds(UNKNOWN, (0, "text")), unit=unit, noValue=empty, **defaults)
-    options = {"colorMode": fill, "graphMode": "none", "textMode": text, "reduceOptions": LAST_VALUE}
+    options = {"colorMode": fill, "graphMode": "none", "textMode": text, "reduceOptions": LAST_VALUE,
+               "justifyMode": "center", "wideLayout": False}
     return visualize(panel, "stat", queries, config, options, overrides=overrides)
 
 

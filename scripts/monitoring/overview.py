@@ -100,10 +100,10 @@ def extend_latency(scope: Scope, window: str) -> dict[str, str]:
 def current_state() -> list[Visual]:
     failed = total("outcome", growth("outcome", ALL.lock("extend_attempts_total", FAILED), "5m"))
     return [
-        stat(Panel(2, "Lock holder", 12, 3, "The holder of the lock, regardless of the selected pods."),
+        stat(Panel(2, "Lock holder", 12, 4, "The holder of the lock, regardless of the selected pods."),
              {"{{holder}}": lock_holder()}, text="name", fill="background", empty="Unknown",
              colours=thresholds(UNKNOWN, *sorted((state.code, state.colour) for state in LOCK_STATES))),
-        stat(Panel(30, "Extend latency", 12, 3, "The duration of extends in the last five minutes, including failed "
+        stat(Panel(30, "Extend latency", 12, 4, "The duration of extends in the last five minutes, including failed "
                    "ones, and their number if any failed. The p99 is estimated from buckets."),
              {**extend_latency(ALL, "5m"), "failed": f"sum({failed}) > 0"},
              unit="s", decimals=1, text="value_and_name", empty=NO_EXTENDS, colours=thresholds(UNKNOWN, (0, HEALTHY)),
@@ -122,15 +122,16 @@ def current_state() -> list[Visual]:
 
 def history() -> list[Visual]:
     leader = State(11, "Leader", HEALTHY)
-    # A step may be longer than a leadership, or shorter than the scrape interval.
-    led = f"(max_over_time({PODS.lock('is_leader')}[{STEP}]) or {PODS.lock('is_leader')}) == 1"
+    leads = PODS.lock("is_leader")
+    # The second part finds a leadership that began and ended within one step.
+    led = f"{leads} == 1 or max_over_time({leads}[{STEP}]) == 1 unless {leads} offset {STEP} == 1"
     nodes = [State(0, "Available", HEALTHY), State(1, "In quarantine", WARNING), State(2, "Unavailable", FAILURE)]
     node_state = f"(2 * (1 - {PODS.replica('node_up')}) > 0 or {PODS.replica('node_quarantined')})"
     worst_node_state = f"max by (node) ({node_state} and on ({TARGET}) {PODS.lock('is_leader')})"
     points = {"color": fixed(WARNING), "custom.showPoints": "always", "custom.pointSize": 7}
     return [
         timeline(Panel(9, "Lock holder history", 12, 10, "The first row is the worst state of the lock in each step. "
-                       "The other rows are the replicas that led at some time in a step."),
+                       "The other rows are the replicas that led, each for at least one step."),
                  {"lock": worst_lock_state(ALL),
                   "{{replica}}": f"{leader.code} * {per_replica('max', led)}"},
                  [*LOCK_STATES, leader]),
@@ -150,9 +151,9 @@ def history() -> list[Visual]:
 def leadership() -> list[Visual]:
     versions = f"{PODS.replica('build_info')} and on ({TARGET}) {PODS.lock('is_leader')}"
     return [
-        stat(Panel(4, "Fencing token", 12, 3, "The token of the current leadership."),
+        stat(Panel(4, "Fencing token", 12, 4, "The token of the current leadership."),
              {"token": f"max({ALL.lock('fencing_token')})"}, decimals=0),
-        stat(Panel(7, "Replicas by version", 12, 3, "The number of replicas that run each version."),
+        stat(Panel(7, "Replicas by version", 12, 4, "The number of replicas that run each version."),
              {"{{version}}": total("version", versions)}, text="value_and_name"),
         bars(Panel(10, "Step-downs by reason", 12, 7, "Voluntary step-downs are blue. A replica that exits before its "
                    "next scrape reports none, as is usual with --exit-on-failure."),
