@@ -2,7 +2,8 @@
 
 import { type ChildProcess, execFileSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { appendFileSync, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { eventually, freePort, output, run, start, withMounts } from "./processes";
 
 export interface Backend {
@@ -13,23 +14,36 @@ export interface Backend {
   contend(lock: string, identity: string): Promise<void>;
 }
 
-// Replicas use this file as /etc/hosts, so the Redis nodes have names as in a StatefulSet.
-writeFileSync(`${output}/hosts`, "127.0.0.1 redis-0.redis redis-1.redis redis-2.redis\n");
+// Replicas use this file as /etc/hosts, so the Redis nodes have the names of the chart's Services.
+writeFileSync(`${output}/hosts`, "");
 
-export async function redisNodes(): Promise<Backend> {
+/** Returns a port that leads to `port`, and delays each reply. */
+async function delayed(port: string, milliseconds: number): Promise<string> {
+  const front = await freePort();
+  const relay = createServer({ noDelay: true }, (client) => {
+    const server = connect({ host: "127.0.0.1", port: Number(port), noDelay: true });
+    client.pipe(server).on("data", (reply) => setTimeout(() => client.write(reply), milliseconds));
+    for (const socket of [client, server]) socket.unref().on("error", () => client.destroy());
+  });
+  relay.listen(front, "127.0.0.1").unref();
+  return String(front);
+}
+
+/** Starts three Redis nodes, whose replies take `delay` milliseconds longer. */
+export async function redisNodes(delay = 0): Promise<Backend> {
   const ports = [await freePort(), await freePort(), await freePort()].map(String);
   const servers = ports.map((port) =>
     start(`redis-${port}`, ["redis-server", "--bind", "127.0.0.1", "--port", port, "--save", ""]),
   );
   for (const port of ports) await eventually("Redis answers", 60, () => run("redis-cli", "-p", port, "PING"));
+  const fronts = delay ? await Promise.all(ports.map((port) => delayed(port, delay))) : ports;
   return {
     servers,
-    flags: (lock) => [
-      "--lock",
-      lock,
-      "--redis",
-      ports.map((port, index) => `redis://redis-${index}.redis:${port}`).join(),
-    ],
+    flags(lock) {
+      const hosts = ports.map((_, index) => `${lock.split("/").at(-1)}-node-${index}`);
+      appendFileSync(`${output}/hosts`, `127.0.0.1 ${hosts.join(" ")}\n`);
+      return ["--lock", lock, "--redis", hosts.map((host, index) => `redis://${host}:${fronts[index]}`).join()];
+    },
     async contend(lock) {
       // This is how go-redsync acquires a lock.
       const value = randomUUID();

@@ -25,7 +25,7 @@ const COLUMNS = [
 
 const health = (state: Arranged): Tile => state.health ?? [`${state.kind} healthy`, "blue"];
 
-function seriesOf(panels: Panels, title: string) {
+export function seriesOf(panels: Panels, title: string) {
   const panel = panels.find((panel) => panel.title.startsWith(title));
   assert.ok(panel, `there is no panel "${title}"`);
   return panel.series;
@@ -83,11 +83,12 @@ export async function checkOverview(dashboard: Dashboard, state: Arranged) {
   assert.deepEqual([variables.namespace, variables.lock], [state.lock.namespace, state.lock.name]);
   assert.deepEqual(await dashboard.tiles("Lock holder"), state.holder);
   assert.deepEqual(await dashboard.tiles("Backend health"), [health(state)]);
+  if (state.change) assert.equal((await dashboard.tiles("Last leader change"))[0][0], state.change);
   const latest = seriesOf(panels, "Lock holder history")[0].points.at(-1)!;
   assert.deepEqual([latest.text, colour(latest.color)], state.state);
   if (!state.from) await checkLatency(dashboard, state, panels);
   if (state.gap) checkGap(state.gap, state.kind, panels);
-  const graphs = panels.filter(({ type }) => type === "timeseries" || type === "piechart");
+  const graphs = panels.filter(({ type }) => type === "timeseries");
   const green = graphs.filter(({ series }) => series.some(({ color }) => colour(color) === "green"));
   assert.deepEqual(
     green.map(({ title }) => title),

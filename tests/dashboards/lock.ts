@@ -6,11 +6,11 @@ import { eventually, freePort, run, setting, start, withMounts } from "./process
 import { setTarget, until } from "./prometheus";
 
 const binary = setting("REDLEADER_BIN");
-const POD_SUFFIXES = ["x2x4q", "k8m5n", "w6hzt"];
+const POD_SUFFIXES = ["x2x4q", "k8m5n", "w6hzt", "r4vbj"];
 
 export class Replica {
   private readonly process: ChildProcess;
-  private readonly address: string;
+  readonly address: string;
   private readonly control: string;
 
   constructor(
@@ -33,24 +33,29 @@ export class Replica {
   leads = () => this.reports(/^redleader_is_leader\{.*\} 1$/m);
   resign = (cooldown: string) => run(binary, "resign", "--for", cooldown, "--control", this.control);
   stopScraping = () => setTarget(this.address);
+  terminate = () => this.process.kill("SIGTERM");
   crash = () => this.process.kill("SIGKILL");
 }
 
+/** The lock of a Helm release. It and its pods have the names that the chart gives them. */
 export class Lock {
+  readonly name: string;
   readonly replicas: Replica[] = [];
   readonly selector: string;
 
   constructor(
     readonly namespace: string,
-    readonly name: string,
+    readonly release: string,
+    kind: "Redis" | "Lease" = "Redis",
   ) {
-    this.selector = `{namespace="${namespace}", lock="${name}"}`;
+    this.name = kind === "Redis" ? `redleader:${namespace}/${release}-redleader` : `${release}-redleader`;
+    this.selector = `{namespace="${namespace}", lock="${this.name}"}`;
   }
 
-  async addReplica(backend: Backend): Promise<Replica> {
+  async addReplica(backend: Backend, ...flags: string[]): Promise<Replica> {
     const port = await freePort();
-    const pod = `${this.name}-7d9f8c6b5d-${POD_SUFFIXES[this.replicas.length]}`;
-    const replica = new Replica(pod, this.namespace, port, backend.flags(this.name));
+    const pod = `${this.release}-redleader-7d9f8c6b5d-${POD_SUFFIXES[this.replicas.length]}`;
+    const replica = new Replica(pod, this.namespace, port, [...backend.flags(this.name), ...flags]);
     this.replicas.push(replica);
     return replica;
   }

@@ -40,7 +40,7 @@ for (const state of arranged.toSorted((a, b) => rank(a) - rank(b))) {
     }
     await dashboard.open("overview", `${select(state)}&${state.from ? `from=${state.from}&to=now` : range()}`);
     await dashboard.expandRows();
-    await dashboard.screenshot(`${output}/${state.lock.namespace}-${state.lock.name}.png`);
+    await dashboard.screenshot(`${output}/${state.lock.namespace}-${state.lock.release}.png`);
     await checkOverview(dashboard, state);
     await dashboard.refresh();
     await checkOverview(dashboard, state);
@@ -57,7 +57,7 @@ test("Fleet shows the state of every lock", async () => {
 });
 
 // Two of these locks differ only in their namespace.
-for (const state of arranged.filter(({ lock }) => ["my-app", "inventory"].includes(lock.name))) {
+for (const state of arranged.filter(({ lock }) => ["my-app", "inventory"].includes(lock.release))) {
   const { namespace, name } = state.lock;
   test(`Fleet's link opens Overview on ${namespace}/${name}`, async () => {
     await dashboard.open("fleet", range());
@@ -79,8 +79,8 @@ test("Fleet's dashboard link opens Overview on an existing lock", async () => {
 test("Prometheus evaluates every rule", async () => assert.deepEqual(await ruleErrors(), []));
 
 for (const [picture, name, selection] of [
-  ["overview", "overview", "var-namespace=shop&var-lock=my-app"],
-  ["overview-no-leader", "overview", "var-namespace=staging&var-lock=my-app"],
+  ["overview", "overview", "var-namespace=shop&var-lock=redleader:shop/my-app-redleader"],
+  ["overview-no-leader", "overview", "var-namespace=staging&var-lock=redleader:staging/my-app-redleader"],
   ["fleet", "fleet", "var-namespace=shop&var-namespace=payments"],
 ]) {
   test(`${picture}.png is drawn without errors`, async () => {

@@ -20,36 +20,42 @@ const targets = new Map<string, Record<string, string>>();
 export function setTarget(address: string, labels?: Record<string, string>) {
   if (labels) targets.set(address, labels);
   else targets.delete(address);
-  const groups = [...targets].map(([target, labels]) => ({ targets: [target], labels }));
-  writeFileSync(`${output}/targets.new`, JSON.stringify(groups));
-  renameSync(`${output}/targets.new`, `${output}/targets.json`);
+  writeTargets("targets.json", targets);
 }
 
-async function api(path: string) {
-  const reply = await (await fetch(`${origin}/api/v1/${path}`)).json();
+/** Replaces a file of targets atomically. */
+export function writeTargets(file: string, labelled: typeof targets) {
+  const groups = [...labelled].map(([target, labels]) => ({ targets: [target], labels }));
+  writeFileSync(`${output}/targets.new`, JSON.stringify(groups));
+  renameSync(`${output}/targets.new`, `${output}/${file}`);
+}
+
+export async function api(path: string, server = origin) {
+  const reply = await (await fetch(`${server}/api/v1/${path}`)).json();
   if (reply.status !== "success") throw new Error(reply.error);
   return reply.data;
 }
 
-export const alerts = async (): Promise<Alert[]> => (await api("alerts")).alerts;
+export const alerts = async (server = origin): Promise<Alert[]> => (await api("alerts", server)).alerts ?? [];
 
 /** Waits until the query has a result. */
 export async function until(query: string, seconds = 180) {
   await eventually(query, seconds, async () => (await api(`query?query=${encodeURIComponent(query)}`)).result.length);
 }
 
-export async function ruleErrors(): Promise<string[]> {
-  const groups: { rules: { lastError?: string }[] }[] = (await api("rules")).groups;
+export async function ruleErrors(server = origin): Promise<string[]> {
+  const groups: { rules: { lastError?: string }[] }[] = (await api("rules", server)).groups;
   return groups.flatMap(({ rules }) => rules).flatMap(({ lastError }) => lastError || []);
 }
 
-export async function startPrometheus() {
+const JOB = { job_name: "redleader", scrape_interval: "5s", file_sd_configs: [{ files: ["targets.json"] }] };
+
+export async function startPrometheus(jobs: object[] = [JOB]) {
   writeFileSync(
     `${output}/prometheus.yaml`,
     JSON.stringify({
-      global: { scrape_interval: "5s" },
       rule_files: [`${CHART_FILES}/rules.yaml`],
-      scrape_configs: [{ job_name: "redleader", file_sd_configs: [{ files: ["targets.json"] }] }],
+      scrape_configs: jobs,
     }),
   );
   start("prometheus", [

@@ -16,6 +16,8 @@ export interface Expected {
   names?: string[];
   /** "Backend health", if the backend is not healthy. */
   health?: Tile;
+  /** "Last leader change". */
+  change?: string;
   firing?: string;
   /** Alerts that need only be pending, because their `for` of ten minutes is longer than this test. */
   pending?: string[];
@@ -46,12 +48,12 @@ function signal(backend: Backend, count: number, name: NodeJS.Signals) {
   backend.servers.slice(0, count).forEach((server) => server.kill(name));
 }
 
-/** Returns the states that exist on both backends. `names` has a lock name for each. */
+/** Returns the states that exist on both backends. `names` has a release name for each. */
 function onBackend(kind: State["kind"], create: () => Promise<Backend>, names: string[]): State[] {
   let healthy: Promise<Backend> | undefined;
   const shared = () => (healthy ??= create());
   const state = (name: string, namespace: string, arrange: (lock: Lock) => Promise<Expected>): State => {
-    const lock = new Lock(namespace, names.shift()!);
+    const lock = new Lock(namespace, names.shift()!, kind);
     return { name, kind, lock, arrange: () => arrange(lock) };
   };
   return [
@@ -63,17 +65,28 @@ function onBackend(kind: State["kind"], create: () => Promise<Backend>, names: s
         leader.reports(/^redleader_extend_attempts_total.*no-quorum.* [1-9]/m),
       );
       signal(backend, 2, "SIGCONT");
-      return { ...leads(leader), failedExtend: true };
+      return { ...leads(leader), change: "None in this time range", failedExtend: true };
     }),
-    state("a leader after a crash", "shop", async (lock) => {
+    state("a leader after a crash", kind === "Redis" ? "media" : "shop", async (lock) => {
       (await lock.elect(await shared(), 3)).crash();
       const crashed = Date.now();
       const leader = await lock.leader();
-      return { ...leads(leader), failedExtend: false, gap: (Date.now() - crashed) / 1000 };
+      return {
+        ...leads(leader),
+        change: "Leader disappeared",
+        failedExtend: false,
+        gap: (Date.now() - crashed) / 1000,
+      };
+    }),
+    state("a leader after a rollout", kind === "Redis" ? "shop" : "media", async (lock) => {
+      const old = await lock.elect(await shared());
+      old.terminate();
+      await eventually("the old leader is gone", 60, async () => !(await old.leads().catch(() => false)));
+      return { ...leads(await lock.leader()), change: "Handover" };
     }),
     state("no leader", kind === "Redis" ? "shop" : "media", async (lock) => {
       await (await lock.elect(await shared(), 1)).resign("1h");
-      return NO_LEADER;
+      return { ...NO_LEADER, change: "Step-down: resign" };
     }),
     state("two leaders", "media", async (lock) => {
       // The replicas are configured with different backends.
@@ -91,10 +104,11 @@ function onBackend(kind: State["kind"], create: () => Promise<Backend>, names: s
         holder: [[`Unknown: ${pod} is not scraped`, "grey"]],
         state: ["Unknown: leader not scraped", "grey"],
         names: [pod],
+        change: "None in this time range",
       };
     }),
     state("held by another elector", kind === "Lease" ? "shop" : "media", async (lock) => {
-      const [backend, elector] = [await shared(), `${lock.name}-5c6f7b8d94-p7r2v`];
+      const [backend, elector] = [await shared(), `${lock.release}-5c6f7b8d94-p7r2v`];
       await backend.contend(lock.name, elector);
       await lock.addReplica(backend);
       const held = { ...only(["Held by another elector", "orange"]), firing: "RedleaderHeldByAnotherElector" };
@@ -133,10 +147,20 @@ const NODE_ALERTS = ["RedleaderNodeDown", "RedleaderQuorumAtRisk"];
 
 // Alerts about a backend have no label `lock`, so each lock with a backend fault has its own namespace.
 export const states: State[] = [
-  ...onBackend("Redis", redisNodes, ["indexer", "my-app", "mailer", "encoder", "cart-cleanup", "uploader", "archiver"]),
+  ...onBackend("Redis", redisNodes, [
+    "indexer",
+    "checkout",
+    "my-app",
+    "mailer",
+    "encoder",
+    "cart-cleanup",
+    "uploader",
+    "archiver",
+  ]),
   ...onBackend("Lease", apiServer, [
     "indexer",
     "order-controller",
+    "pricing",
     "feeds",
     "billing",
     "thumbnails",
@@ -153,7 +177,7 @@ export const states: State[] = [
     health: ["No Redis quorum", "red"],
     pending: NODE_ALERTS,
   })),
-  outage("an API server outage", "Lease", new Lock("platform", "dns-controller"), 1, () => ({
+  outage("an API server outage", "Lease", new Lock("platform", "inventory", "Lease"), 1, () => ({
     ...NO_LEADER,
     health: ["Lease unavailable", "red"],
     pending: ["RedleaderNodeDown"],

@@ -1,15 +1,6 @@
-// The state timeline, the heatmap and the pie chart, which @grafana/ui lacks, drawn from Grafana's display values.
+// The state timeline, which @grafana/ui lacks, drawn from Grafana's display values.
 
-import {
-  colorManipulator,
-  type DataFrame,
-  dateTimeFormat,
-  formattedValueToString,
-  getFieldDisplayName,
-  getFieldDisplayValues,
-  getValueFormat,
-  type PanelProps,
-} from "@grafana/data";
+import { colorManipulator, type DataFrame, dateTimeFormat, getFieldDisplayName, type PanelProps } from "@grafana/data";
 import { LegendDisplayMode, measureText, useTheme2, VizLayout, VizLegend } from "@grafana/ui";
 
 type Cell = { from: number; to: number; color: string; text?: string };
@@ -17,6 +8,7 @@ type Row = { name: string; cells: Cell[] };
 type Size = { width: number; height: number };
 
 const AXIS_HEIGHT = 22;
+const DAY = 86_400_000;
 const textWidth = (text: string) => measureText(text, 12).width;
 
 /** Draws rows of cells over a time axis. `fill` is the share of a row's height that its cells take. */
@@ -29,10 +21,11 @@ function Rows({
 }: Size & Pick<PanelProps, "timeRange"> & { rows: Row[]; fill: number }) {
   const { colors } = useTheme2();
   const [from, to] = [timeRange.from.valueOf(), timeRange.to.valueOf()];
-  const left = Math.max(...rows.map((row) => textWidth(row.name))) + 12;
+  const left = Math.max(...rows.map((row) => textWidth(row.name))) + 16;
   const x = (time: number) => left + ((Math.min(Math.max(time, from), to) - from) / (to - from)) * (width - left);
   const pitch = (height - AXIS_HEIGHT) / rows.length;
-  const tick = Math.ceil((to - from) / ((width - left) / 70) / 60_000) * 60_000;
+  const unit = to - from > 2 * DAY ? DAY : 60_000;
+  const tick = Math.ceil((to - from) / ((width - left) / 70) / unit) * unit;
   const ticks = Array.from({ length: (to - from) / tick + 1 }, (_, index) => (Math.ceil(from / tick) + index) * tick);
   return (
     <svg width={width} height={height} fontSize={12} fill={colors.text.primary} dominantBaseline="central">
@@ -42,7 +35,7 @@ function Rows({
           <g key={time} transform={`translate(${x(time)})`}>
             <line y2={height - AXIS_HEIGHT + 4} stroke={colors.border.weak} />
             <text y={height - 9} textAnchor="middle">
-              {dateTimeFormat(time, { format: "HH:mm" })}
+              {dateTimeFormat(time, { format: unit === DAY ? "DD/MM" : "HH:mm" })}
             </text>
           </g>
         ))}
@@ -103,39 +96,5 @@ export function StateTimeline({ data, options, timeRange, width, height }: Panel
     <VizLayout width={width} height={height} legend={footer}>
       {(width, height) => <Rows {...{ rows, timeRange, width, height }} fill={options.rowHeight} />}
     </VizLayout>
-  );
-}
-
-export function Heatmap({ data, options, timeRange, width, height }: PanelProps) {
-  // A scheme such as "Blues" is approximated by the opacity of one colour.
-  const hue = useTheme2().visualization.getColorByName(options.color.scheme.toLowerCase().slice(0, -1));
-  const largest = Math.max(...data.series.flatMap((frame) => frame.fields[1].values));
-  const rows = data.series.toReversed().map((frame) => {
-    const bound = frame.fields[1].labels!.le;
-    const name = bound === "+Inf" ? bound : formattedValueToString(getValueFormat(options.yAxis.unit)(Number(bound)));
-    const cells = steps(frame).filter(({ value }) => value > (options.filterValues?.le ?? 0));
-    return {
-      name,
-      cells: cells.map((cell) => ({ ...cell, color: colorManipulator.alpha(hue, cell.value / largest) })),
-    };
-  });
-  return <Rows {...{ rows, timeRange, width, height }} fill={0.95} />;
-}
-
-export function PieChart({ data, options: { reduceOptions }, fieldConfig, replaceVariables, height }: PanelProps) {
-  const theme = useTheme2();
-  const slices = getFieldDisplayValues({ data: data.series, reduceOptions, fieldConfig, replaceVariables, theme }).map(
-    ({ display }) => display,
-  );
-  const sum = (count: number) => slices.slice(0, count).reduce((sum, { numeric }) => sum + numeric, 0);
-  const stops = slices.map(({ color }, index) => `${color} 0 ${sum(index + 1) / sum(slices.length)}turn`);
-  const items = slices.map((slice) => ({ label: `${slice.title}: ${slice.text}`, color: slice.color, yAxis: 1 }));
-  return (
-    <div style={{ display: "flex", gap: 16 }}>
-      <div
-        style={{ flex: "none", width: height, height, borderRadius: "50%", background: `conic-gradient(${stops})` }}
-      />
-      <VizLegend items={items} placement="right" displayMode={LegendDisplayMode.List} readonly />
-    </div>
   );
 }

@@ -16,7 +16,7 @@ import type { DataQuery } from "@grafana/schema";
 
 export interface Target extends DataQuery {
   expr: string;
-  format?: "time_series" | "table" | "heatmap";
+  format?: "time_series" | "table";
   instant?: boolean;
   interval?: string;
   legendFormat?: string;
@@ -81,15 +81,6 @@ function table(result: Series[], refId: string, valueName: string): DataFrame {
   });
 }
 
-/** Sorts cumulative histogram buckets, and subtracts from each the one below it. */
-function buckets(result: Series[]): Series[] {
-  const sorted = result.toSorted((a, b) => number(a.metric.le) - number(b.metric.le));
-  return sorted.map((series, index) => {
-    const below = new Map(sorted[index - 1]?.values);
-    return { ...series, values: samples(series).map(([time, v]) => [time, `${+v - +(below.get(time) ?? 0)}`]) };
-  });
-}
-
 export class Prometheus extends RuntimeDataSource<Target> {
   /** The scrape interval, which is also the smallest step. */
   interval = "5s";
@@ -112,9 +103,7 @@ export class Prometheus extends RuntimeDataSource<Target> {
       if (target.format === "table") {
         return result.length ? [table(result, target.refId, tables > 1 ? `Value #${target.refId}` : "Value")] : [];
       }
-      return (target.format === "heatmap" ? buckets(result) : result).map((one) =>
-        timeSeries(one, target, step * 1000),
-      );
+      return result.map((one) => timeSeries(one, target, step * 1000));
     });
     return { data: (await Promise.all(frames)).flat() };
   }

@@ -11,7 +11,7 @@ import {
 import { BigValue, TimeSeries, useTheme2, VizRepeater } from "@grafana/ui";
 import { TableNG } from "@grafana/ui/unstable";
 import type { ComponentType } from "react";
-import { Heatmap, PieChart, StateTimeline } from "./charts";
+import { StateTimeline } from "./charts";
 
 function Stat({ data, options, fieldConfig, replaceVariables, timeZone, width, height, renderCounter }: PanelProps) {
   const theme = useTheme2();
@@ -96,6 +96,4 @@ export const panelTypes: Record<string, ComponentType<PanelProps>> = {
   timeseries: orNoValue(Graph),
   table: orNoValue(Table),
   "state-timeline": orNoValue(StateTimeline),
-  heatmap: orNoValue(Heatmap),
-  piechart: orNoValue(PieChart),
 };

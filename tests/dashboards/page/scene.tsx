@@ -13,7 +13,6 @@ import {
   SceneQueryRunner,
   SceneTimeRange,
   SceneVariableSet,
-  TextBoxVariable,
   VariableValueSelectors,
   VizPanel,
 } from "@grafana/scenes";
@@ -43,8 +42,6 @@ function variable(model: VariableModel) {
       return new DataSourceVariable({ ...state, pluginId: String(query) });
     case "query":
       return new QueryVariable({ ...state, query: query as string, refresh, sort, datasource: model.datasource });
-    case "textbox":
-      return new TextBoxVariable({ name, label, hide, value: String(query) });
     default:
       throw new Error(`unsupported variable type ${model.type}`);
   }
