@@ -54,7 +54,13 @@ fn rejected(release: &Release<'_>, chart: &Path, values: &[&str], words: &[&str]
 }
 
 /// Values for one replica with unreachable Redis nodes and no hooks.
-const OFFLINE_REPLICA: [&str; 3] = ["wait.enabled=false", "redis.addresses={a,b,c}", "replicas=1"];
+pub const OFFLINE_REPLICA: [&str; 4] = [
+    "wait.enabled=false",
+    "redis.addresses={a,b,c}",
+    "replicas=1",
+    // A pod that reaches no quorum is never Ready, so the default strategy would not finish a rollout.
+    "strategy.type=RollingUpdate,strategy.rollingUpdate.maxUnavailable=100%",
+];
 
 fn lock_setting_changes(cluster: &Cluster) {
     let (first, new) = (chart_of(Released::oldest()), chart());

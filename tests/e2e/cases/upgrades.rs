@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::case::{Case, sample};
+use crate::cases::chart_safety::OFFLINE_REPLICA;
 use crate::cluster::{Cluster, HOST, IMAGE, fails_with, must_succeed, seconds_since};
 use crate::pod::{leading, leads, name, ready, redleader, report};
 use crate::release::{LONG, ONE_NODE, Release};
@@ -110,8 +111,7 @@ const ROLLOUT_IN_PROGRESS: &str = "a rollout is not over";
 
 /// Changes a list of external Redis nodes in every possible way.
 fn external_nodes(cluster: &Cluster) {
-    let mut release =
-        Release::new(cluster, "k9-given", &["wait.enabled=false", "redis.addresses={a,b,c}", "replicas=1"]);
+    let mut release = Release::new(cluster, "k9-given", &OFFLINE_REPLICA);
     release.install();
     rejected(&mut release, &["redis.addresses={a,b,c,d,e}"], &["changes by 2 (+d:6379/0 +e:6379/0)", STEPS]);
     rejected(&mut release, &["redis.addresses={a}"], &["changes by 2 (-b:6379/0 -c:6379/0)", STEPS]);
