@@ -17,14 +17,15 @@ async function measure(delay: number) {
   await lock.leader(24);
   const end = Date.now();
 
-  const query = `redleader_extend_duration_seconds_count{namespace="${lock.namespace}",outcome="ok"}[5m]`;
+  const query = `redleader_extend_duration_seconds_count{namespace="${lock.namespace}"}[5m]`;
   const { result } = await api(`query?query=${encodeURIComponent(query)}&time=${end / 1000}`);
-  const counts: number[] = result[0].values.map(([, count]: [number, string]) => Number(count));
+  const outcomes: { values: [number, string][] }[] = result;
+  const countAt = (scrape: number) => outcomes.reduce((sum, { values }) => sum + Number(values.at(scrape)![1]), 0);
   const lines = readFileSync(`${output}/${lock.namespace}-${replica.pod}.log`, "utf8").split("\n");
   const durations = lines
-    .filter((line) => line.includes('"extended"'))
+    .filter((line) => /"(extended|extended again|extend failed)"/.test(line))
     .map((line) => Number(JSON.parse(line).elapsed_ms));
-  return { delay, lock, end, durations: durations.slice(counts[0], counts.at(-1)).sort((a, b) => a - b) };
+  return { delay, lock, end, durations: durations.slice(countAt(0), countAt(-1)).sort((a, b) => a - b) };
 }
 
 await startPrometheus();

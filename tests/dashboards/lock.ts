@@ -70,9 +70,9 @@ export class Lock {
     return leader;
   }
 
-  /** Starts replicas, and returns their leader once Prometheus has recorded it for a minute. */
+  /** Starts replicas, and returns their leader once Prometheus has recorded it for 90 seconds. */
   async elect(backend: Backend, replicas = 2): Promise<Replica> {
     for (let count = 0; count < replicas; count++) await this.addReplica(backend);
-    return this.leader(12);
+    return this.leader(18);
   }
 }

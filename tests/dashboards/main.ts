@@ -9,8 +9,8 @@ import { eventually, output } from "./processes";
 import { type Alert, ruleErrors, startPrometheus, until } from "./prometheus";
 import { type State, states } from "./states";
 
-/** Returns a time range that covers this run. */
-const range = () => `from=now-${Math.floor(process.uptime() / 60)}m&to=now`;
+/** Returns a time range that covers this run. The pictures round down, so that they have no empty start. */
+const range = (round = Math.ceil) => `from=now-${round(process.uptime() / 60)}m&to=now`;
 const select = ({ lock }: State) => `var-namespace=${lock.namespace}&var-lock=${lock.name}`;
 
 console.log(`starting ${states.length} locks, which takes about four minutes; the logs are in ${output}`);
@@ -84,7 +84,7 @@ for (const [picture, name, selection] of [
   ["fleet", "fleet", "var-namespace=shop&var-namespace=payments"],
 ]) {
   test(`${picture}.png is drawn without errors`, async () => {
-    await dashboard.open(name, `${selection}&${range()}`);
+    await dashboard.open(name, `${selection}&${range(Math.floor)}`);
     await dashboard.screenshot(`${output}/pictures/${picture}.png`);
     assert.deepEqual((await dashboard.read()).errors, []);
   });
