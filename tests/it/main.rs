@@ -101,6 +101,7 @@ mod tools {
     pub mod doctor;
     mod doctor_clocks;
     mod doctor_errors;
+    mod doctor_remedies;
     mod no_leader_reasons;
     mod offline;
     mod replicas;

@@ -102,8 +102,8 @@ kinds! {
     /// Protected mode: only local clients are accepted.
     ProtectedMode "protected-mode"
         "the server is in protected mode and accepts only local clients"
-        "set a password there, or protected-mode no"
-        "set a password there (requirepass), or protected-mode no";
+        "set a password there"
+        "set a password there (requirepass), after giving it to the server's other clients";
     /// An ACL or RBAC permission is missing.
     Noperm "noperm"
         "the user lacks an ACL permission"
@@ -133,12 +133,12 @@ kinds! {
     Oom "oom"
         "the server's memory is full"
         "raise maxmemory or use it for locks only"
-        "raise maxmemory, or use the server for locks only";
+        "raise maxmemory if the host has room, or use a separate server for locks";
     /// Too few replicas for `min-replicas-to-write`.
     Noreplicas "noreplicas"
         "too few replicas for min-replicas-to-write"
         "attach some, or lower it"
-        "attach replicas, or set min-replicas-to-write lower";
+        "attach replicas, or lower min-replicas-to-write if no other application relies on it";
     /// A script runs for too long.
     Busy "busy"
         "a script blocks the server"
@@ -158,7 +158,7 @@ kinds! {
     Wrongtype "wrongtype"
         "the key holds other data"
         "choose another --lock"
-        "choose another --lock, or find out what wrote the key";
+        "find out what wrote the key, or stop all replicas and choose another --lock";
     /// The URL names a database that the server does not have.
     Database "database"
         "the server has no such database"
@@ -193,7 +193,7 @@ kinds! {
     BadState "bad-state"
         "the lock's state key cannot be read"
         "see docs/guides/redis.md on how to repair it"
-        "DEL that key on the node, which then has no vote for one quarantine";
+        "DEL that key on one node at a time, which then has no vote for one quarantine";
     /// The server does not show its run_id.
     NoRunId "no-run-id"
         "INFO gives no run_id, or a proxy spreads the commands over several servers"
@@ -213,7 +213,7 @@ kinds! {
     Clock "clock"
         "the node's clock stepped, or differs from the others"
         "check NTP there"
-        "correct its clock, and check NTP there";
+        "check NTP there, and stop the server before you step its clock";
     /// A reply that does not match the request.
     Protocol "protocol"
         "the reply is not valid in the Redis protocol, or does not match the request"
@@ -302,7 +302,7 @@ causes! {
     NeedlessPassword Auth
         "the server has no password, and one was given"
         "leave it out here, or set it there (requirepass)"
-        "leave the password out here, or set it there (requirepass)";
+        "leave the password out here, or set it there (requirepass) and in the server's other clients";
     /// `auth`: the server is too old to support users.
     NeedlessUser Auth
         "the server does not support users"

@@ -200,7 +200,7 @@ fn a_redis_replica_is_rejected_and_shares_its_data_with_its_primary() {
     assert_eq!(finding["remedy"], "name the primary in --redis");
     let shares = format!("it shares its data with {} (same master_replid)", name(&primary));
     found.assert("refused", "same-node", &[&name(&replica)], &shares);
-    found.assert("warning", "replicas", &[&name(&primary)], "it has a replica, but min-replicas-to-write is not set");
+    found.assert("warning", "replicas", &[&name(&primary)], "it has 1 Redis replica");
     primary.cli(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
     let found = Found::on(&urls, &[]);
     found.assert_none("replicas");
@@ -291,7 +291,7 @@ fn a_foreign_key_is_reported_with_its_type() {
     state.cli(&["RPUSH", STATE, "x"]);
     let found = Found::on(&[hash.url(), text.url(), state.url()], &[]);
     let first = found.assert("refused", "wrongtype", &[&name(&hash)], "the key job already exists, with type hash");
-    assert_eq!(first["remedy"], "choose another --lock, or find out what wrote the key");
+    assert_eq!(first["remedy"], "find out what wrote the key, or stop all replicas and choose another --lock");
     let other = format!("the key {STATE} already exists, with type list");
     assert!(found.json.to_string().contains(&other), "{}", found.json);
     found.assert("warning", "no-expiry", &[&name(&text)], "the lock key job has no expiry");
@@ -391,7 +391,8 @@ fn eviction_full_memory_and_a_common_host_are_warned_about() {
     let found = Found::on(&[evicts.url(), full.url()], &[]);
     let finding =
         found.assert("warning", "eviction", &[&name(&evicts)], "maxmemory-policy is allkeys-lru, and maxmemory is set");
-    assert_eq!(finding["remedy"], "set maxmemory-policy noeviction, or use the server for locks only");
+    let remedy = finding["remedy"].as_str().unwrap();
+    assert!(remedy.contains("noeviction") && remedy.contains("every application's writes"), "{remedy}");
     found.assert("warning", "oom", &[&name(&full)], "its memory is full, so it rejects writes");
     found.assert("warning", "one-host", &[], "all Redis nodes are on one host, 127.0.0.1");
     assert_eq!(found.code, 1, "{}", found.text);
@@ -405,7 +406,6 @@ fn an_even_number_of_nodes_and_too_few_are_warned_about() {
     let servers: Vec<Server> = (0..4).map(|_| server(&[])).collect();
     let urls: Vec<String> = servers.iter().map(Server::url).collect();
     for (count, problem, words) in [
-        (1, "few-nodes", "1 Redis node: no failure is tolerated"),
         (2, "few-nodes", "2 Redis nodes: no failure is tolerated"),
         (4, "even-nodes", "4 Redis nodes tolerate 1 failure, the same as 3"),
     ] {

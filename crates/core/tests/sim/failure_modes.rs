@@ -97,7 +97,7 @@ const ROWS: &[(&str, &str, Test)] = &[
         "0.6 × TTL + (1 + margin) × that TTL + acquisition; another program's key counts as at most 10 × TTL",
         World(worlds::long_key_is_flushed)),
     ("The lock name is new.", "Quarantine + acquisition", World(worlds::new_lock)),
-    ("One node fails over, even behind a proxy.",
+    ("One node fails over, and its old primary no longer responds.",
         "None; with a single Redis node, quarantine + extend interval + acquisition", World(worlds::failover)),
     ("One node is demoted and promoted again.",
         "None; with a single Redis node, until its promotion, + quarantine + 0.6 × TTL + acquisition",

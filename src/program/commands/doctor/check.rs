@@ -157,8 +157,14 @@ impl NodeCheck<'_> {
         // min-replicas-to-write is set.
         let replicas = info.number("connected_slaves");
         if replicas > 0 && info.text("role") == "master" && info.text("min_slaves_good_slaves").is_empty() {
-            let replicas = if replicas == 1 { "a replica".to_owned() } else { format!("{replicas} replicas") };
-            self.add(Problem::Replicas, format!("it has {replicas}, but min-replicas-to-write is not set"));
+            let what = format!("it has {}, so it may fail over", count(replicas as usize, "Redis replica"));
+            let mut finding = Finding::at(self.node, Problem::Replicas, what);
+            // An only Redis replica has none of its own after its promotion, and would reject all writes.
+            if replicas >= 2 {
+                finding.remedy += "; min-replicas-to-write 1 limits the overlap, but rejects every application's \
+                                   writes while no Redis replica is connected";
+            }
+            self.findings.push(finding);
         }
         if profile.has_info_in_scripts == Some(false) && !info.text("run_id").is_empty() {
             self.add(Problem::ScriptInfo, "INFO is denied in scripts, but allowed outside of them");
@@ -320,10 +326,8 @@ fn check_same_server(nodes: &[ExaminedNode], findings: &mut Vec<Finding>) {
 fn check_all_nodes(nodes: &[ExaminedNode], findings: &mut Vec<Finding>) {
     let number = nodes.len();
     if number < 3 {
-        findings.push(Finding::of_all(
-            Problem::FewNodes,
-            format!("{}: no failure is tolerated", count(number, "Redis node")),
-        ));
+        let problem = if number == 1 { Problem::OneNode } else { Problem::FewNodes };
+        findings.push(Finding::of_all(problem, format!("{}: no failure is tolerated", count(number, "Redis node"))));
     } else if number.is_multiple_of(2) {
         let tolerated = count(number - quorum(number), "failure");
         let what = format!("{number} Redis nodes tolerate {tolerated}, the same as {}", number - 1);

@@ -66,7 +66,7 @@ problems! {
     /// Memory is full.
     Memory "oom" Warning
         "it has no vote for a new leader; the current leader can still extend"
-        "raise maxmemory, or use the server for locks only";
+        "raise maxmemory if the host has room, or use a separate server for locks";
     /// The quarantine is too short for the current holder's TTL.
     Quarantine "quarantine-short" Refused
         "there can be two leaders after nodes restart"
@@ -77,12 +77,13 @@ problems! {
         "change one node at a time, or stop all replicas for one quarantine";
     /// The server may evict the lock's keys.
     Eviction "eviction" Warning
-        "the server may evict the lock, and its vote is lost until the next extend"
-        "set maxmemory-policy noeviction, or use the server for locks only";
+        "the server may evict the lock's keys, and on a quorum that can end the leadership"
+        "use a separate server for locks, with maxmemory-policy noeviction; on a shared server, that policy rejects \
+         every application's writes when memory is full";
     /// A Redis replica can be promoted without the latest grants.
     Replicas "replicas" Warning
-        "a replica that is promoted has no vote for one quarantine"
-        "set min-replicas-to-write 1, or detach the replicas: a lock needs none";
+        "after a failover, as by Sentinel, there can be two leaders while this address still reaches the old primary"
+        "use independent Redis nodes without failover, or check fencing tokens in your data store";
     /// The evidence of a promotion may disappear before any script has seen it.
     BacklogTtl "backlog-ttl" Warning
         "a promotion can go unnoticed, and then there can be two leaders"
@@ -107,7 +108,11 @@ problems! {
     ClockRate "clock-rate" Warning
         "beyond the clock margin, there can be two leaders"
         "check the clock of that host, or raise --clock-margin on all replicas";
-    /// There are only one or two nodes.
+    /// There is only one node. INFO need not show that its address can fail over.
+    OneNode "few-nodes" Warning
+        "if it fails, there is no leader; if its address fails over, as with Sentinel, there can be two leaders"
+        "use 3 independent Redis nodes, adding one in each rollout, or check fencing tokens in your data store";
+    /// There are only two nodes.
     FewNodes "few-nodes" Warning
         "if one Redis node fails, there is no leader"
         "use 3 Redis nodes to tolerate 1 failure, 5 to tolerate 2";
@@ -134,11 +139,11 @@ problems! {
     /// The lock's key has no expiry.
     NoExpiry "no-expiry" Warning
         "the key never expires, so the node has no vote"
-        "find out what wrote the key, then DEL it, or choose another --lock";
+        "DEL the key if no other application needs it, or stop all replicas and choose another --lock";
     /// Another client holds the lock.
     Foreign "foreign" Warning
         "with other clients, a restart that loses data can lead to two holders"
-        "use redleader for all contenders, or choose another --lock";
+        "use redleader for all contenders, or stop all replicas and choose another --lock";
     /// The holder uses a different node list.
     List "list" Warning
         "there can be two leaders if the lists differ by more than one node"

@@ -1,0 +1,48 @@
+//! The remedies of `doctor` help, and name what they cost the server's other users.
+
+use serde_json::Value as Json;
+
+use crate::tools::doctor::{Found, name, server};
+use test_support::{SOON, Server, eventually};
+
+fn attach_replica(primary: &Server, count: usize) -> Server {
+    let replica = server(&[]);
+    replica.cli(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
+    eventually("the Redis replica is attached", SOON, || {
+        primary.cli(&["INFO", "replication"]).text().contains(&format!("connected_slaves:{count}")).then_some(())
+    });
+    replica
+}
+
+fn remedy(finding: &Json) -> &str {
+    finding["remedy"].as_str().unwrap()
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn an_address_that_may_fail_over_is_said_to_allow_two_leaders() {
+    let primary = server(&[]);
+    let _replica = attach_replica(&primary, 1);
+    let found = Found::on(&[primary.url()], &[]);
+    for finding in [
+        found.assert("warning", "replicas", &[&name(&primary)], "replica"),
+        found.assert("warning", "few-nodes", &[], "1 Redis node: no failure is tolerated"),
+    ] {
+        assert!(finding["cost"].as_str().unwrap().contains("two leaders"), "{finding}");
+        assert!(remedy(finding).contains("independent") && remedy(finding).contains("fencing tokens"), "{finding}");
+    }
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn min_replicas_to_write_is_advised_only_for_two_redis_replicas_and_with_its_cost() {
+    let primary = server(&[]);
+    let _first = attach_replica(&primary, 1);
+    let text = Found::on(&[primary.url()], &[]).text;
+    assert!(!text.contains("min-replicas-to-write"), "{text}");
+
+    let _second = attach_replica(&primary, 2);
+    let found = Found::on(&[primary.url()], &[]);
+    let remedy = remedy(found.assert("warning", "replicas", &[&name(&primary)], "2 Redis replicas"));
+    assert!(remedy.contains("min-replicas-to-write 1") && remedy.contains("every application's writes"), "{remedy}");
+}
