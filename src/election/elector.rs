@@ -241,6 +241,9 @@ impl Elector {
     }
 
     /// Returns the metrics in the Prometheus text format. Requires the `metrics` feature.
+    ///
+    /// The text is a complete page that includes the `process_*` metrics, so serve it on a path of its own. Appending
+    /// it to an app's own process metrics, or to the text of a second elector, repeats metric families.
     #[cfg(feature = "metrics")]
     #[must_use]
     pub fn metrics(&self) -> String {
