@@ -1,12 +1,14 @@
 //! Clients that send a request and close without reading, to an app whose listen backlog is too short for them.
 
+use std::net::TcpStream;
 use std::process::Command;
 use std::thread::scope;
 use std::time::Duration;
 
+use rustix::process::Signal;
 use test_support::connection::{Connection, request};
 use test_support::wait::within;
-use test_support::{Port, Process, SOON, let_time_pass, repository};
+use test_support::{Port, Process, SOON, eventually, let_time_pass, repository};
 
 use crate::apps::lines;
 use crate::routes::{Route, Routes};
@@ -64,4 +66,41 @@ fn a_full_backlog_loses_no_request_through_a_standby_of_a_leader_that_runs_the_l
     let app = start_app(&port);
     let routes = Routes::with_last_release("http", &port.address(), "a");
     assert_eq!(difference(&app, &routes.through_standby()), None);
+}
+
+#[test]
+#[ignore = "needs Python: make test"]
+fn after_a_stall_the_app_gets_no_request_whose_client_has_given_up() {
+    let port = Port::claim();
+    let app = start_app(&port);
+    let routes = Routes::start("http", &port.address());
+    let metrics =
+        |name, labels: &[(&str, &str)]| [&routes.leader, &routes.standby].map(|it| it.replica.metric(name, labels));
+    let send = |target: &str| {
+        routes.proxied().map(|route| {
+            let mut connection = Connection::open(&route.address);
+            connection.send(request(&format!("POST {target}"), "Content-Length: 5\r\n") + "order");
+            connection
+        })
+    };
+    app.signal(Signal::STOP);
+    let address = port.address().parse().unwrap();
+    eventually("the backlog is full", SOON, || TcpStream::connect_timeout(&address, Duration::from_millis(200)).err());
+
+    let impatient = send("/impatient");
+    drop(send("/unread"));
+    let patient = send("/patient");
+    eventually("all requests are held", SOON, || (metrics("proxy_held_requests", &[]) == [3.0; 2]).then_some(()));
+    let_time_pass("a close is no longer prompt", Duration::from_millis(600));
+    drop(impatient);
+    app.signal(Signal::CONT);
+
+    for mut connection in patient {
+        assert_eq!(connection.head().unwrap().status(), 204);
+    }
+    eventually("no request is held", SOON, || (metrics("proxy_held_requests", &[]) == [0.0; 2]).then_some(()));
+    let mut received = eventually("the app logs", SOON, || Some(lines(&app)).filter(|lines| lines.len() >= 4));
+    received.sort();
+    assert_eq!(received, ["/patient order", "/patient order", "/unread order", "/unread order"]);
+    assert_eq!(metrics("proxy_requests_total", &[("outcome", "abandoned")]), [1.0; 2]);
 }

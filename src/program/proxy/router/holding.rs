@@ -1,5 +1,6 @@
 //! Holds a request until a leader has admitted it.
 
+use std::cell::Cell;
 use std::convert::Infallible;
 use std::future::pending;
 use std::rc::{Rc, Weak};
@@ -21,6 +22,8 @@ use crate::program::proxy::upstream::Upstream;
 const MAX_PROBE_PAUSE: Duration = Duration::from_millis(50);
 /// The time after which a held request is logged. An ordinary handover is over by then.
 const LONG_HOLD: Duration = Duration::from_secs(2);
+/// The time after its request within which a client that expects no response closes. A later close is a timeout.
+const PROMPT_CLOSE: Duration = Duration::from_millis(500);
 
 impl Router {
     /// Returns a new admitted connection for a request that `client` sent at `since`.
@@ -56,7 +59,8 @@ impl Router {
     async fn hold(&self, port: Port, client: &Socket, since: Moment, queue: &Queue) -> Result<Upstream, Failure> {
         let _held = Held::new(self, since);
         let position = queue.join();
-        let is_abandoned = || is_abandoned(client, port.protocol, &position);
+        let waiting = WaitingClient::new(client, since);
+        let is_abandoned = || waiting.has_abandoned(port.protocol, &position);
         let left = async {
             client.closed().await;
             while !is_abandoned() {
@@ -111,14 +115,51 @@ impl Router {
     }
 }
 
-/// Returns true if a held request should be dropped, because its client has closed the connection.
-fn is_abandoned(client: &Socket, protocol: Protocol, position: &Position<'_>) -> bool {
-    match protocol {
-        // In an outage, the client has probably given up, and may send the request again. Without the proxy, a full
-        // backlog would only have delayed its connection, so a client that expects no response relies on the delivery.
-        Protocol::Http => !position.is_delayed_only_by_backlog() && client.is_closed(),
-        // Many protocols expect no answer, and the client considers its bytes delivered.
-        Protocol::Tcp => client.is_closed() && client.unread_bytes() == 0,
+/// The state of a held request's connection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ClientState {
+    Open,
+    /// The client has closed it right after sending, and so has not waited for a response.
+    ClosedPromptly,
+    /// The client has closed it after waiting.
+    GaveUp,
+}
+
+/// The client of a held request.
+struct WaitingClient<'a> {
+    socket: &'a Socket,
+    sent_at: Moment,
+    state: Cell<ClientState>,
+}
+
+impl<'a> WaitingClient<'a> {
+    fn new(socket: &'a Socket, sent_at: Moment) -> Self {
+        // Nothing has watched the socket during the first try, whose duration must not count against the client.
+        let state = if socket.is_closed() { ClientState::ClosedPromptly } else { ClientState::Open };
+        Self { socket, sent_at, state: Cell::new(state) }
+    }
+
+    /// Returns the state. The first call after a close decides its kind, however long the request is held afterwards.
+    fn state(&self) -> ClientState {
+        if self.state.get() == ClientState::Open && self.socket.is_closed() {
+            let is_prompt = clock::now().since(self.sent_at) <= PROMPT_CLOSE;
+            self.state.set(if is_prompt { ClientState::ClosedPromptly } else { ClientState::GaveUp });
+        }
+        self.state.get()
+    }
+
+    /// Returns true if the request should be dropped, because the client has closed the connection.
+    fn has_abandoned(&self, protocol: Protocol, position: &Position<'_>) -> bool {
+        match (protocol, self.state()) {
+            (_, ClientState::Open) => false,
+            // Without the proxy, a full backlog would only have delayed the connection, so the client relies on the
+            // delivery. In an outage, it would have seen an error.
+            (Protocol::Http, ClientState::ClosedPromptly) => !position.is_delayed_only_by_backlog(),
+            // Such requests would keep an overloaded app busy until the clients behind them have given up too.
+            (Protocol::Http, ClientState::GaveUp) => true,
+            // Many protocols expect no answer, and the client considers its bytes delivered.
+            (Protocol::Tcp, ClientState::ClosedPromptly | ClientState::GaveUp) => self.socket.unread_bytes() == 0,
+        }
     }
 }
 
