@@ -440,3 +440,45 @@ fn a_standby_and_the_leader_drain_one_connection_together() {
     drop(scene.client);
     assert_eq!(scene.b.sidecar.wait_exit(SOON), 0);
 }
+
+/// Sends SIGTERM to a standby that forwards call 1, to which the app has sent these frames.
+fn stopping_standby(response: &[Frame]) -> Scene {
+    // The standby's shutdown may take a TTL longer than its drain timeout.
+    let args = &["--proxy-drain-timeout", "100ms", "--routing-delay", "0s"];
+    let mut scene = Scene::open(Template { ttl: 4000, args, ..PATIENT }, Route::Standby);
+    scene.request(&whole(1));
+    scene.respond(response);
+    scene.b.sidecar.term();
+    let ack = scene.client.expect_warning();
+    scene.client.send(&[ack]);
+    scene.client.expect(&[Frame::goaway(1)]);
+    scene
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_stopping_standby_finishes_a_call_that_outlasts_the_drain_timeout() {
+    let mut scene = stopping_standby(&[]);
+    let_time_pass("a streaming call would have been cut", Duration::from_millis(STREAM_LIMIT + 500));
+    scene.respond(&whole(1));
+    scene.client.expect_fin();
+    drop(scene.client);
+    assert_eq!(scene.b.sidecar.wait_exit(SOON), 0);
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_stopping_standby_does_not_wait_for_a_streaming_call() {
+    let mut scene = stopping_standby(&[Frame::headers(1, 0), Frame::data(1, 0, 10)]);
+    // At the end of the shutdown, the client would get a reset instead.
+    scene.client.expect_fin();
+    assert!(scene.b.sidecar.wait_for_message("stream closed", 1, SOON).text("reason").contains("HTTP/2 call"));
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_stopping_standby_cuts_an_unanswered_call_at_the_shutdown_limit() {
+    let scene = stopping_standby(&[]);
+    assert_eq!(scene.b.sidecar.wait_exit(SOON), 0);
+    assert_eq!(scene.b.sidecar.wait_for_message("connections cut", 1, SOON).number("count"), Some(1));
+}

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hyper::body::Bytes;
 
-use super::admission::WORK_LIMIT;
+use super::admission::{Route, WORK_LIMIT};
 use super::delivery::{self, Output};
 use super::group::Phase;
 use super::http2::{Recognition, Side, Tracker};
@@ -262,7 +262,11 @@ impl<'a> Stream<'a> {
             self.first_bytes().await;
             self.monitor.drain(began, self.router.context.settings.drain_timeout).await;
             if self.monitor.recognition() == Recognition::Http2 {
-                self.unanswered_calls().await;
+                match self.upstream.admission.route {
+                    Route::App(_) => self.unanswered_calls().await,
+                    // The app keeps running, and no successor waits. The shutdown has a limit of its own.
+                    Route::Leader(_) => self.monitor.requests_answered().await,
+                }
                 return Cut::Call;
             }
             let is_silent = self.monitor.recognition() == Recognition::Likely
