@@ -4,7 +4,7 @@ use std::process::Command;
 
 use test_support::{Process, SOON, eventually, figure};
 
-use crate::callers::{Post, at_fixed_rate, new_id};
+use crate::callers::{Post, at_fixed_rate, connect, new_id};
 use crate::journal::{Journal, wait_for_start};
 use crate::nodes::start_nodes;
 use crate::pod::{NODE_JS, Pod, Template};
@@ -152,4 +152,21 @@ fn a_request_that_outlives_cmd_is_cut_after_its_exit_and_before_the_hook() {
     let cut = a.sidecar.wait_for_message("connections cut", 1, SOON).at();
     let ended = a.sidecar.wait_for_message("program ended", 1, SOON).at();
     assert!(ended < cut && cut <= hook.at(), "CMD ended at {ended}, the cut came at {cut}, and {hook:?}");
+}
+
+#[test]
+#[ignore = "needs Python: make test"]
+fn the_stop_signal_waits_for_the_app_to_read_an_upload_that_it_has_answered_early() {
+    let (_nodes, [a, b]) = Template { app: "late_reader.py", ..Template::DEFAULT }.pair_of(Template::start_wrapper);
+    // The second upload passes a standby.
+    for leader in [&a, &b] {
+        let mut upload = connect(&a);
+        upload.send(b"POST / HTTP/1.1\r\nHost: app\r\nContent-Length: 20000\r\n\r\n").unwrap();
+        assert_eq!(upload.read_response(false).unwrap().status, 202);
+        leader.resign();
+        upload.send(&[b'x'; 20_000]).unwrap();
+        leader.sidecar.wait_for_message("stepped down", 1, SOON);
+        let size = eventually("the app has read the upload", SOON, || leader.sidecar.process().stdout().pop());
+        assert_eq!(size.text, "20000");
+    }
 }

@@ -123,7 +123,10 @@ impl Responder<'_> {
             return After::End(Ending::Reset);
         }
         if is_early {
-            return match exchange.finish_upload().await {
+            let upload = exchange.finish_upload().await;
+            // The response came first, so it does not show that the app has read the rest.
+            sent.outgoing.upstream.note_unanswered_input();
+            return match upload {
                 // A client that is never idle would otherwise stay until the exit cuts one of its uploads.
                 Ok(Upload::Finished) if self.is_stopping_for_client() => After::End(Ending::Linger),
                 Ok(Upload::Finished) => After::KeepAlive,
