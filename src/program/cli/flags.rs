@@ -465,6 +465,8 @@ pub struct WorkArgs {
     #[arg(long, value_name = "COMMAND", env = "REDLEADER_ON_STEPPED_DOWN", hide_env_values = true)]
     pub on_stepped_down: Option<String>,
     /// Timeout for each of the `--on-elected` and `--on-stepped-down` hooks (default: grace/2).
+    ///
+    /// With CMD and without this flag, `--on-elected` may take as long as `--app-grace`.
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_HOOK_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
     pub hook_timeout: Option<String>,

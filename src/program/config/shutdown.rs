@@ -37,7 +37,7 @@ impl ShutdownTimes {
         let rest = shutdown_without_work(config);
         let drain = config.proxy.as_ref().map(|proxy| proxy.drain_timeout);
         let whole_drain = drain.map_or(Duration::ZERO, |drain| drain + WORK_LIMIT);
-        let stop_plan = has_programs.then(|| StopPlan::new(timing, config.work.hook_timeout, whole_drain + rest));
+        let stop_plan = has_programs.then(|| stop_plan(config, whole_drain + rest));
         let hook = stop_plan.as_ref().map_or(Duration::ZERO, StopPlan::hook_timeout);
         let children = stop_plan.map_or(Duration::ZERO, |_| timing.stop_timeout() + hook);
         let step_down = timing.stop_timeout().max(whole_drain + children);
@@ -59,6 +59,17 @@ impl ShutdownTimes {
         let timeout = step_down + timing.handover_delay() + timing.ttl() + release + HANG_LIMIT + proxy;
         Self { stop_plan, step_down, hold, accept_for, stops_within, timeout }
     }
+}
+
+fn stop_plan(config: &Config, rest: Duration) -> StopPlan {
+    let work = &config.work;
+    let plan = StopPlan::new(&config.target.timing, work.hook_timeout, rest);
+    // Before CMD, the hook is a part of the app's start. Without CMD, the app already acts as the leader meanwhile.
+    let prepares_command = !work.on_elected.is_empty() && !work.command.is_empty();
+    if prepares_command && work.hook_timeout.is_none() {
+        return plan.with_elected_timeout(config.watched_app.grace);
+    }
+    plan
 }
 
 /// Returns the maximum time from the end of the work to the exit: for the release, the publishers, HTTP and the log.

@@ -16,7 +16,7 @@ pub struct Work {
     pub on_elected: Vec<OsString>,
     /// The hook that runs after CMD. Empty if there is none.
     pub on_stepped_down: Vec<OsString>,
-    /// The timeout of a hook. `None` means half the grace period.
+    /// The timeout of a hook. `None` means half the grace period, or the app grace for the hook before CMD.
     pub hook_timeout: Option<Duration>,
     /// The policy for an exit of CMD.
     pub on_exit: OnExit,

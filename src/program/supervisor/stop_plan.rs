@@ -27,6 +27,8 @@ pub struct StopPlan {
     grace: Duration,
     stop_timeout: Duration,
     hook_timeout: Duration,
+    /// The timeout of `--on-elected`. A step-down stops that hook in place of CMD, so no other limit includes this one.
+    elected_timeout: Duration,
     /// The shutdown time besides that of CMD and the hooks: for the proxy's drain, the lock release and the steps after
     /// it.
     rest: Duration,
@@ -39,13 +41,21 @@ impl StopPlan {
     /// without CMD and hooks.
     #[must_use]
     pub fn new(timing: &Timing, hook_timeout: Option<Duration>, rest: Duration) -> Self {
+        let hook_timeout = hook_timeout.unwrap_or(timing.grace() / 2);
         Self {
             grace: timing.grace(),
             stop_timeout: timing.stop_timeout(),
-            hook_timeout: hook_timeout.unwrap_or(timing.grace() / 2),
+            hook_timeout,
+            elected_timeout: hook_timeout,
             rest,
             mutant_delay: timing.ttl(),
         }
+    }
+
+    /// Gives `--on-elected` at least this time.
+    #[must_use]
+    pub fn with_elected_timeout(self, timeout: Duration) -> Self {
+        Self { elected_timeout: self.elected_timeout.max(timeout), ..self }
     }
 
     /// Returns the stop times of CMD.
@@ -62,7 +72,7 @@ impl StopPlan {
     #[must_use]
     pub fn elected(&self, deadline: Moment, began: Moment) -> StopTimes {
         let StopTimes { stop_at, kill_at } = self.main(deadline);
-        let limit = began + self.hook_timeout;
+        let limit = began + self.elected_timeout;
         StopTimes { stop_at: stop_at.min(limit), kill_at: kill_at.min(limit) }
     }
 
@@ -125,15 +135,18 @@ impl StopPlan {
 
 impl fmt::Display for StopPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { grace, stop_timeout, hook_timeout, .. } = *self;
+        let Self { grace, stop_timeout, hook_timeout, elected_timeout, .. } = *self;
+        let mut hooks = Short(hook_timeout).to_string();
+        if elected_timeout != hook_timeout {
+            hooks += &format!(", but --on-elected {}", Short(elected_timeout));
+        }
         write!(
             f,
             "on loss: stop signal {} before the deadline, KILL {} before it; when asked to stop: KILL after {}; hooks: \
-             at most {}; from SIGTERM to the end at most {}",
+             at most {hooks}; from SIGTERM to the end at most {}",
             Short(grace),
             Short(grace / 2),
             Short(stop_timeout),
-            Short(hook_timeout),
             Short(self.max_shutdown())
         )
     }
@@ -176,6 +189,16 @@ mod tests {
         assert_eq!(plan(None).elected(deadline, began).kill_at, began + ms(500));
         assert_eq!(plan(Some(ms(2000))).elected(deadline, began).kill_at, began + ms(2000));
         assert_eq!(plan(Some(ms(2000))).stepped_down(deadline, deadline - ms(500)).kill_at, deadline - ms(250));
+    }
+
+    #[test]
+    fn a_longer_timeout_for_the_first_hook_changes_no_other_limit() {
+        let deadline = Moment::from_micros(100_000_000);
+        let began = deadline - ms(6000);
+        let longer = plan(None).with_elected_timeout(ms(60_000));
+        assert_eq!(longer.elected(deadline, began), longer.main(deadline));
+        assert_eq!(longer.stepped_down(deadline, began), plan(None).stepped_down(deadline, began));
+        assert_eq!(longer.max_shutdown(), plan(None).max_shutdown());
     }
 
     #[test]

@@ -170,6 +170,11 @@ impl ChildOutcome {
         }
         (self.status != Some(Status::Code(0))).then_some("it failed")
     }
+
+    /// Returns the remedy for a hook that took too long.
+    fn hint(&self) -> Option<&'static str> {
+        self.was_stopped.then_some("raise --hook-timeout if the hook needs more time")
+    }
 }
 
 impl Wrapper {
@@ -291,7 +296,8 @@ impl Wrapper {
         };
         if is_leading {
             let cooldown = self.hooks.pause_after(end.ran, MAX_PAUSE);
-            warn!(token, reason, stand_back_ms = millis(cooldown), "--on-elected failed: stepping down");
+            let hint = end.hint();
+            warn!(token, reason, hint, stand_back_ms = millis(cooldown), "--on-elected failed: stepping down");
             self.request(Request::Resign { reason: StepDown::HookFailed, cooldown }).await;
         }
         Ok(Some(false))
@@ -307,7 +313,7 @@ impl Wrapper {
         }
         let end = self.run_program(token, Role::OnSteppedDown, &hook).await?;
         if let Some(reason) = end.failure_reason() {
-            warn!(token, reason, "--on-stepped-down failed");
+            warn!(token, reason, hint = end.hint(), "--on-stepped-down failed");
         }
         Ok(())
     }

@@ -447,3 +447,41 @@ fn the_hook_after_a_loss_is_killed_before_the_deadline() {
     replica.term();
     assert_eq!(replica.wait_exit(SOON), 0);
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn the_hook_before_cmd_may_outlast_the_ttl_and_a_step_down_interrupts_it() {
+    let nodes = Servers::start(1);
+    let start = |lock, hook| sh(options(&nodes, lock).args(["--on-elected", hook]), "exit 3").start();
+    let finishing = start("job-slow-hook", "sleep 2.1");
+    let interrupted = start("job-interrupted-hook", "sleep 600");
+    assert_eq!(finishing.wait_exit(SOON), 3);
+
+    started(&interrupted);
+    assert_eq!(interrupted.command(&["resign", "--for", "1ms"]).code, 0);
+    assert_eq!(interrupted.wait_for_message("stepped down", 1, SOON).text("reason"), "resign");
+    assert_eq!(interrupted.wait_for_message("program started", 2, SOON).text("program"), "--on-elected");
+    interrupted.term();
+    assert_eq!(interrupted.wait_exit(SOON), 0);
+    for count in [1, 2] {
+        assert_eq!(interrupted.wait_for_message("program ended", count, SOON).number("code"), Some(143));
+    }
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_hook_that_outlasts_its_default_timeout_gets_a_warning_with_the_flag() {
+    const ELECTED: &str = "--on-elected failed: stepping down";
+    let nodes = Servers::start(1);
+    let with = |lock, args: &[&str]| options(&nodes, lock).args(args.iter().copied());
+    let cases = [
+        (sh(with("job-app-grace", &["--on-elected=sleep 5", "--app-grace=2s"]), "true"), ELECTED),
+        (with("job-no-cmd", &["--on-elected=sleep 1"]), ELECTED),
+        (sh(with("job-after", &["--on-stepped-down=sleep 1"]), "true"), "--on-stepped-down failed"),
+    ];
+    for (replica, message) in cases.map(|(options, message)| (options.start(), message)) {
+        let warning = replica.wait_for_message(message, 1, SOON);
+        assert_eq!(warning.text("reason"), "it took too long");
+        assert!(warning.text("hint").contains("--hook-timeout"), "{warning:?}");
+    }
+}
