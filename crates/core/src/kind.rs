@@ -438,6 +438,11 @@ causes! {
         "the kubeconfig's user lacks an RBAC permission on the Lease"
         "grant get, watch, update and create"
         "grant get, watch and update on the Lease, and create on leases: docs/guides/lease-backend.md has the Role";
+    /// `timeout`: the limit was that of a request, and not that of connecting.
+    SlowReply Timeout
+        "no answer within the node timeout"
+        ""
+        "check the server's load and the network, or raise --node-timeout on all replicas";
 }
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
 //! The remedies of `doctor` help, and name what they cost the server's other users.
 
+use std::time::Duration;
+
 use serde_json::Value as Json;
 
 use crate::tools::doctor::{Found, name, server};
-use test_support::{SOON, Server, eventually};
+use test_support::{Proxy, SOON, Server, eventually};
 
 fn attach_replica(primary: &Server, count: usize) -> Server {
     let replica = server(&[]);
@@ -45,4 +47,17 @@ fn min_replicas_to_write_is_advised_only_for_two_redis_replicas_and_with_its_cos
     let found = Found::on(&[primary.url()], &[]);
     let remedy = remedy(found.assert("warning", "replicas", &[&name(&primary)], "2 Redis replicas"));
     assert!(remedy.contains("min-replicas-to-write 1") && remedy.contains("every application's writes"), "{remedy}");
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_timeout_names_the_flag_that_has_caused_it() {
+    let server = server(&[]);
+    let slow = Proxy::start(&server.address());
+    slow.delay(Duration::from_millis(15));
+    for flag in ["--node-timeout", "--connect-timeout"] {
+        let found = Found::on(&[slow.url()], &[flag, "20ms"]);
+        let finding = found.assert("refused", "timeout", &[&slow.address()], "");
+        assert!(remedy(finding).contains(flag), "{finding}");
+    }
 }

@@ -16,7 +16,7 @@ use crate::backend::redis::node::usage::Usage;
 use crate::backend::redis::node::wire::Wire;
 use crate::backend::redis::script::{self, Scripts};
 use crate::clock::{self, Moment};
-use redleader_core::reply::{Answer, Kind, Operation, Outcome};
+use redleader_core::reply::{Answer, Cause, Kind, Operation, Outcome};
 
 /// The results of probing a node.
 #[derive(Clone, Debug)]
@@ -136,7 +136,8 @@ impl Probe {
     }
 
     async fn call_if_allowed(&mut self, name: &'static str, args: &[&str]) -> Result<Option<Value>, Failure> {
-        let reply = Budget::new(self.timeout).wait(Kind::Timeout, name, call(&mut self.wire, name, args)).await?;
+        let asked = call(&mut self.wire, name, args);
+        let reply = Budget::new(self.timeout).wait(Kind::Exact(Cause::SlowReply), name, asked).await?;
         let error = accepted(name, &reply).err().map(|failure| failure.kind.general());
         Ok((!matches!(error, Some(Kind::Noperm | Kind::Unsupported))).then_some(reply))
     }

@@ -7,6 +7,7 @@ use crate::program::commands::doctor::finding::{Finding, Problem};
 use crate::program::commands::observe::Observation;
 use crate::program::commands::query::LockReader;
 use crate::program::config::Target;
+use redleader_core::reply::{Cause, Kind};
 use redleader_core::timing::Short;
 
 /// The number of round trips that an extend takes after a conflict.
@@ -30,6 +31,8 @@ pub(super) async fn check(lease: &LeaseLock, target: &Target) -> io::Result<(Obs
     if let Ok(Some(missing)) = lease.missing_permissions(&api, &["get", "update", "create"]).await {
         add(Problem::LeasePermissions, missing);
     } else if let Some(kind) = node.error {
+        // --connect-timeout does not limit a call to the API server.
+        let kind = if kind == Kind::Timeout { Kind::Exact(Cause::SlowReply) } else { kind };
         let detail = node.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
         add(Problem::Void(kind), format!("{}{detail}", kind.cause()));
     } else {
