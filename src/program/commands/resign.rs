@@ -45,5 +45,6 @@ pub async fn resign(config: ResignConfig) -> CommandOutput {
         }
         End::NotAwaited | End::TimedOut(..) | End::Unreachable => end,
     };
-    outcome::describe(config, accepted, end).await
+    let held_lock = before.as_ref().is_some_and(holds_lock);
+    outcome::describe(config, accepted, held_lock, end).await
 }

@@ -212,3 +212,17 @@ fn there_is_no_roll_call_with_more_than_100_subscribers() {
     let messages = [(); 2].map(|()| subscribers[0].read().unwrap().list()[2].text());
     assert!(!messages.iter().any(|message| message.starts_with("call ")), "unexpected roll call: {messages:?}");
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn only_a_replica_that_held_the_lock_reports_a_handover() {
+    let servers = Servers::start(1);
+    let [leader, _successor] = start(&servers, "job");
+    // The second command finds a standby.
+    for has_handed_over in [true, false] {
+        let output = run_cli(&leader, "resign --for 1m --timeout 5s -o json");
+        let answer: Json = serde_json::from_str(&output.stdout).unwrap();
+        assert_eq!(answer["handedOver"], has_handed_over, "{answer}");
+        assert_eq!((output.code, answer["holder"].as_str()), (0, Some("r1")), "{answer}");
+    }
+}

@@ -11,15 +11,16 @@ use crate::program::output::exit::ExitCode;
 use crate::program::output::lines::Lines;
 use redleader_core::name::Identity;
 
-/// Describes the end of the wait. `accepted` is the replica's answer to the request.
-pub(super) async fn describe(config: ResignConfig, accepted: String, end: End) -> CommandOutput {
+/// Describes the end of the wait. `accepted` is the replica's answer to the request, and `held_lock` is false for a
+/// standby.
+pub(super) async fn describe(config: ResignConfig, accepted: String, held_lock: bool, end: End) -> CommandOutput {
     let ResignConfig { control, to, timeout, output, .. } = config;
     let (next, app_fault) = match &end {
         End::NewLeader { report, app_fault } => (Some(report), app_fault.as_ref()),
         End::NotAwaited | End::TimedOut(..) | End::Unreachable => (None, None),
     };
-    let handed_over = next.is_some_and(|next| !next.leading && missed_successor(to.as_ref(), next).is_none());
-    let is_done = handed_over && app_fault.is_none();
+    let other_leads = next.is_some_and(|next| !next.leading && missed_successor(to.as_ref(), next).is_none());
+    let is_done = other_leads && app_fault.is_none();
     let needs_successor = timeout.is_some_and(|timeout| !timeout.is_zero());
     let code = if needs_successor && !is_done { ExitCode::Degraded } else { ExitCode::Success };
     let failed = if is_done || matches!(end, End::NotAwaited) { Vec::new() } else { others(&control, next).await };
@@ -31,7 +32,7 @@ pub(super) async fn describe(config: ResignConfig, accepted: String, end: End) -
         return CommandOutput::result(code, Lines::from_iter(sentences));
     }
     let fields = json!({
-        "handedOver": handed_over,
+        "handedOver": held_lock && other_leads,
         "holder": next.map(|next| &next.holder),
         "holderKind": next.map(|next| next.holder_kind),
         "token": next.map(|next| next.token),
