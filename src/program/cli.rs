@@ -9,6 +9,7 @@
 mod bare_name;
 mod command;
 mod flags;
+mod help;
 mod inject;
 mod environment;
 mod suggestions;

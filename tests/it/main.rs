@@ -102,6 +102,7 @@ mod tools {
     mod doctor_clocks;
     mod doctor_errors;
     mod doctor_remedies;
+    mod help;
     mod no_leader_reasons;
     mod offline;
     mod replicas;

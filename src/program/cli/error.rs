@@ -6,6 +6,7 @@ use clap::CommandFactory as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::command::Cli;
+use super::suggestions::similar_name;
 use crate::input::path::PEM_TEXT;
 use crate::program::output::exit::ExitCode;
 
@@ -30,6 +31,7 @@ pub(super) fn stop(mut error: clap::Error, arguments: &[OsString]) -> Stop {
             error.insert(kind, ContextValue::String(NOT_SHOWN.to_owned()));
         }
     }
+    suggest(&mut error, arguments);
     let mut text = error.render().to_string();
     let line_end = text.find('\n').unwrap_or(text.len());
     if error.kind() == ErrorKind::UnknownArgument {
@@ -38,6 +40,28 @@ pub(super) fn stop(mut error: clap::Error, arguments: &[OsString]) -> Stop {
         text.replace_range(..line_end, &not_utf8(arguments));
     }
     Stop { text, code }
+}
+
+/// Adds the flag or subcommand that was probably meant. Unlike clap's own search, this one leaves out hidden ones, and
+/// sees only the text that may be echoed.
+fn suggest(error: &mut clap::Error, arguments: &[OsString]) {
+    let mut cli = Cli::command();
+    if let Some(ContextValue::String(given)) = error.get(ContextKind::InvalidSubcommand) {
+        let names = cli.get_subcommands().filter(|it| !it.is_hide_set()).map(clap::Command::get_name);
+        if let Some(name) = similar_name(given, names.chain(["help"])) {
+            error.insert(ContextKind::SuggestedSubcommand, ContextValue::String(name.to_owned()));
+        }
+    } else if error.kind() == ErrorKind::UnknownArgument
+        && let Some(ContextValue::String(given)) = error.get(ContextKind::InvalidArg)
+    {
+        // This adds --help and --version.
+        cli.build();
+        let command = arguments.get(1).and_then(|name| cli.find_subcommand(name)).unwrap_or(&cli);
+        let flags = command.get_arguments().filter(|it| !it.is_hide_set()).filter_map(clap::Arg::get_long);
+        if let Some(flag) = similar_name(given.trim_start_matches('-'), flags) {
+            error.insert(ContextKind::SuggestedArg, ContextValue::String(format!("--{flag}")));
+        }
+    }
 }
 
 /// Returns the subcommand named in `arguments`. Falls back to `run`, which has nearly all flags.

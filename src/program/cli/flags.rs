@@ -110,7 +110,9 @@ pub struct TimingArgs {
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_NODE_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
     pub node_timeout: Option<String>,
-    /// If extends keep failing, stop the work this long before the lock expires (default: ttl/8).
+    /// If extends keep failing, stop the work this long before the leader's deadline (default: ttl/8).
+    ///
+    /// The deadline precedes the lock's expiry by the clock margin.
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_GRACE", hide_env_values = true, allow_hyphen_values = true)]
     pub grace: Option<String>,
@@ -200,7 +202,10 @@ pub struct AppArgs {
     /// In a sidecar, let other replicas lead first while the app is not running: on, off, or the app's ports.
     ///
     /// Detection is based on open ports. With `--kube-label` or `--kube-condition`, it also uses the status of the
-    /// pod's containers. With `--proxy`, a leader whose app refuses connections steps down unless this is set to off.
+    /// pod's containers.
+    ///
+    /// With `--proxy`, the default is not the same as an explicit off: a leader whose app refuses connections steps
+    /// down, and only an explicit off prevents that.
     #[arg(long, value_name = "on|off|PORTS", default_value = "off")]
     #[arg(env = "REDLEADER_APP_DETECT", hide_env_values = true)]
     pub app_detect: String,

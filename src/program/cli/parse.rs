@@ -11,7 +11,7 @@ use super::command::{Cli, Command, ReleaseLockArgs, RunArgs};
 use super::environment::Environment;
 use super::error::{self, Stop};
 use super::flags::{EndpointArgs, OWN_CONTROL_VARIABLE, PASSWORD_VARIABLE, POD_VARIABLES, PodArgs, RedisArgs};
-use super::{bare_name, suggestions};
+use super::{bare_name, help, suggestions};
 use crate::input::path::working_directory;
 
 /// Enables the mutant named by MUTANT. The variable has no `REDLEADER_` prefix, so that the reaper inherits it.
@@ -44,8 +44,9 @@ pub fn same_command() -> io::Result<std::process::Command> {
 }
 
 pub(crate) fn parse_from(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Stop> {
-    let command = Cli::command();
-    let arguments = bare_name::with_flag(&command, arguments.into_iter().collect());
+    let command = help::shorten(Cli::command());
+    let arguments = help::with_flag(arguments.into_iter().collect());
+    let arguments = bare_name::with_flag(&command, arguments);
     let matches = command.try_get_matches_from(&arguments).map_err(|error| error::stop(error, &arguments))?;
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error::stop(error, &arguments))?;
     if let Some((_, matches)) = matches.subcommand() {

@@ -1,4 +1,4 @@
-//! Warnings about environment variables that resemble redleader settings but are unknown.
+//! Suggestions for unknown environment variables, flags and subcommands that resemble known ones.
 
 use std::cmp::Reverse;
 use std::ffi::OsStr;
@@ -52,6 +52,13 @@ pub fn unknown_settings(mut names: Vec<String>) -> Vec<String> {
         Some(format!("unknown variable {name}{hint}"))
     };
     names.iter().filter_map(warning).collect()
+}
+
+/// Returns the closest name of which `given` is a misspelling or the beginning.
+pub(super) fn similar_name<'a>(given: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let limit = if given.len() < 6 { 1 } else { 2 };
+    let is_similar = |name: &&str| osa_distance(given, name) <= limit || given.len() >= 3 && name.starts_with(given);
+    names.filter(is_similar).min_by_key(|name| osa_distance(given, name))
 }
 
 /// Returns the setting with the smallest edit distance from `name`, within a limit. Failing that, if the prefix is

@@ -82,7 +82,6 @@ fn subcommands_match_the_contract() {
                  completions";
     assert_eq!(commands(&binary()), set(names.split(' ')));
     assert_eq!(redleader(&["--version"]).stdout, format!("redleader {}\n", env!("CARGO_PKG_VERSION")));
-    assert_eq!(redleader(&["help"]).code, 64);
 }
 
 /// Returns the flags of `run` that the help of another subcommand lists. No reference page has this in a table.
