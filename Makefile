@@ -26,9 +26,8 @@ help:
 	@echo "make fuzz      Run one fuzz target, such as TARGET=url (needs nightly Rust and cargo-fuzz)"
 
 demo:
-	@scripts/setup --demo
-	@cargo build --quiet -p redleader --profile bench-bin
-	@target/bench-bin/redleader demo
+	scripts/setup --demo
+	cargo run -p redleader -- demo
 
 check:
 	@scripts/test check

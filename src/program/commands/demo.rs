@@ -15,6 +15,9 @@ mod logs;
 mod screen;
 mod error;
 
+use std::pin::pin;
+use std::time::Duration;
+
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -23,28 +26,57 @@ use crate::program::commands::CommandOutput;
 use crate::program::config::{DemoConfig, Output};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::lines::Lines;
+use crate::program::output::log;
 
 use error::DemoError;
 use processes::Processes;
 use scenario::Scenario;
 use screen::Screen;
 
+/// The number of times that the demo starts again because one of its ports was taken.
+const MAX_RESTARTS: u32 = 2;
+
 /// Runs the demo. The exit code is 1 if any step fails.
 pub async fn demo(config: DemoConfig) -> CommandOutput {
-    let began = clock::now();
-    let mut screen = Screen::new(config.plain, config.output);
-    let mut processes = match Processes::new(&config) {
-        Ok(processes) => processes,
-        Err(error) => return end(ExitCode::Degraded, config.output, &[format!("demo: {error}")]),
-    };
-    let shown = tokio::select! {
-        biased;
-        interrupted = interrupted() => Err(DemoError(interrupted.to_owned())),
-        shown = Scenario::new(&mut processes, &mut screen).run() => shown,
-    };
-    let took = clock::now().since(began);
-    let ended = processes.end().await;
-    screen.clear();
+    let mut interrupted = pin!(interrupted());
+    let mut restarts_left = MAX_RESTARTS;
+    loop {
+        let began = clock::now();
+        let mut screen = Screen::new(config.plain, config.output);
+        let mut processes = match Processes::new(&config) {
+            Ok(processes) => processes,
+            Err(error) => return end(ExitCode::Degraded, config.output, &[format!("demo: {error}")]),
+        };
+        let shown = tokio::select! {
+            biased;
+            reason = &mut interrupted => {
+                restarts_left = 0;
+                Err(DemoError(reason.to_owned()))
+            }
+            shown = Scenario::new(&mut processes, &mut screen).run() => shown,
+        };
+        let took = clock::now().since(began);
+        let ended = processes.end().await;
+        screen.clear();
+
+        match shown {
+            // Every replica has the ports of the Redis nodes, so a single process cannot move to another one.
+            Err(error) if processes.has_lost_a_port() && ended.is_ok() && restarts_left > 0 => {
+                log::print(format_args!("demo: a port was taken, so the demo starts again ({error})"));
+                restarts_left -= 1;
+            }
+            Ok(()) | Err(_) => return conclude(shown, ended, took, config.output),
+        }
+    }
+}
+
+/// Describes the results of the scenario and of the clean-up.
+fn conclude(
+    shown: Result<(), DemoError>,
+    ended: Result<(), DemoError>,
+    took: Duration,
+    output: Output,
+) -> CommandOutput {
     let cleanup = match &ended {
         Ok(()) => "All processes of the demo have exited, and nothing is left behind.".to_owned(),
         Err(error) => format!("The clean-up failed: {error}"),
@@ -56,7 +88,7 @@ pub async fn demo(config: DemoConfig) -> CommandOutput {
         (Ok(()), Err(_)) => (ExitCode::Degraded, vec![format!("demo: {cleanup}")]),
         (Err(error), _) => (ExitCode::Degraded, vec![format!("demo: {error}"), cleanup]),
     };
-    end(code, config.output, &lines)
+    end(code, output, &lines)
 }
 
 fn end(code: ExitCode, output: Output, lines: &[String]) -> CommandOutput {

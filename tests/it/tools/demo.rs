@@ -1,6 +1,8 @@
 //! `redleader demo`: what it shows, what it leaves behind, and how it fails.
 
 use std::collections::BTreeSet;
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::time::Duration;
 
@@ -120,6 +122,35 @@ fn without_a_server_program_the_demo_says_how_to_install_one() {
     let output = run("demo", command, LIMIT);
     assert_eq!(output.code, 1, "{}{}", output.stdout, output.stderr);
     assert!(output.stdout.contains("apt-get install redis-server") && output.stdout.contains("--redis"));
+    assert!(!output.stdout.contains("brew"), "redleader runs only on Linux");
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn the_demo_starts_again_if_a_port_was_taken_but_not_for_ever() {
+    let other = Servers::start(1);
+    let directory = TempDir::new();
+    // The demo checks each port first, so this moves its server to a taken one whenever $IS_TAKEN succeeds.
+    let script = r#"#!/bin/sh
+        PATH=${PATH#*:}
+        [ "$1" = - ] && $IS_TAKEN || exec redis-server "$@"
+        sed "s/^port .*/port $TAKEN_PORT/" | redis-server -"#;
+    std::fs::set_permissions(directory.write("redis-server", script), Permissions::from_mode(0o755)).unwrap();
+    let with_taken_port = |condition: &str| {
+        let mut command = demo(&[]);
+        command.env("PATH", format!("{}:{}", directory.path().display(), std::env::var_os("PATH").unwrap().display()));
+        command.env("IS_TAKEN", condition).env("TAKEN_PORT", other[0].port().to_string());
+        command
+    };
+
+    let once = Process::start("demo", with_taken_port(&format!("mkdir {}", directory.join("once").display())));
+    eventually("the replicas start", SOON, || once.stdout().into_iter().find(|it| it.text.contains("quarantine: ")));
+    assert!(once.stderr().iter().any(|line| line.text.contains("starts again")));
+    once.signal(Signal::TERM);
+    assert_eq!(once.wait_exit(SOON), 1);
+
+    let always = run("demo", with_taken_port("true"), SOON);
+    assert_eq!((always.code, always.stderr.matches("starts again").count()), (1, 2), "{always:?}");
 }
 
 #[test]

@@ -18,6 +18,8 @@ pub(super) struct Log {
     /// The time of the last step-down, in milliseconds of boot time.
     pub(super) stepped_down: Option<u64>,
     pub(super) last_line: Option<String>,
+    /// True if the process could not bind one of its ports.
+    pub(super) is_port_taken: bool,
     pub(super) has_ended: bool,
 }
 
@@ -39,6 +41,8 @@ impl Log {
 
     fn read_line(&mut self, line: &str) {
         self.last_line = Some(line.trim_end().to_owned());
+        // These are the texts of EADDRINUSE in glibc and in musl. Redis has no exit code for it.
+        self.is_port_taken |= line.contains("Address already in use") || line.contains("Address in use");
         let Ok(json) = serde_json::from_str::<Json>(line) else { return };
         let at_ms = json["boot_ms"].as_u64();
         match json["message"].as_str() {

@@ -114,6 +114,11 @@ impl Processes {
         Err(DemoError(format!("{name} exited unexpectedly; its last output: {last}")))
     }
 
+    /// Returns true if another program has taken a port between its choice and its use.
+    pub(super) fn has_lost_a_port(&self) -> bool {
+        self.all.iter().any(|process| process.log.borrow().is_port_taken)
+    }
+
     /// Returns true if the demo started the Redis nodes itself.
     pub(super) fn has_own_nodes(&self) -> bool {
         self.server.is_some()
@@ -277,8 +282,8 @@ impl Server {
                 Err(_) => return Err(DemoError::timeout(&format!("{program} --version exits"), END_LIMIT)),
             }
         }
-        let advice = "install one (apt-get install redis-server, dnf install valkey, brew install redis), or use \
-                      running Redis nodes with --redis";
+        let advice = "install one (apt-get install redis-server, dnf install valkey), or use running Redis nodes \
+                      with --redis";
         Err(DemoError(format!("neither redis-server nor valkey-server is on the PATH: {advice}")))
     }
 }
