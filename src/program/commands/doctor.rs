@@ -56,11 +56,14 @@ pub async fn doctor(config: DoctorConfig) -> CommandOutput {
         },
         None => {
             let findings = check::check(&target, &nodes);
-            (check::observe(&nodes, &findings), findings)
+            (check::observe(&nodes, &findings).with_usage(target.timing.quarantine()), findings)
         }
     };
     if seen.voters() < seen.quorum() {
         findings.iter_mut().for_each(Finding::without_quorum);
+    }
+    if seen.is_unused {
+        findings.iter_mut().for_each(Finding::without_replicas);
     }
     findings.extend(change.as_ref().and_then(|change| change.finding(target.timing.quarantine())));
     if let Some(settings) = kubernetes {

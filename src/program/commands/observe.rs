@@ -14,11 +14,16 @@ use redleader_core::moment::{micros, signed};
 use redleader_core::name::Owner;
 use redleader_core::reply::{Answer, Kind, Outcome, Reply, RunId, Token, Verdict, quorum};
 
+/// The remedy for a lock that no replica has used.
+pub(super) const UNUSED_REMEDY: &str = "check the lock's name, and that a replica runs and can connect";
+
 /// The last reply of every node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Observation {
     /// The nodes, in the configured order.
     pub nodes: Vec<NodeState>,
+    /// True if no replica has begun the quarantine on any node that answers, so that waiting alone does not end it.
+    pub(super) is_unused: bool,
 }
 
 /// The last reply of one node.
@@ -95,7 +100,19 @@ impl Observation {
         for node in nodes.iter_mut().filter(|node| node.run.is_some_and(|run| !runs.insert(run))) {
             (node.vote, node.error) = (Vote::Void, Some(Kind::SameNode));
         }
-        Self { nodes }
+        Self { nodes, is_unused: false }
+    }
+
+    /// Detects a lock that no replica has used, from the `quarantine` that the nodes were asked about.
+    pub(super) fn with_usage(mut self, quarantine: Duration) -> Self {
+        // A read-only client writes no marker, so it gets the whole quarantine each time, rounded up to milliseconds.
+        let whole = quarantine..quarantine + Duration::from_millis(1);
+        let is_unused = |node: &&NodeState| {
+            node.vote == Vote::Quarantined && node.owner.is_none() && node.left.is_some_and(|it| whole.contains(&it))
+        };
+        let unused = self.nodes.iter().filter(is_unused).count();
+        self.is_unused = unused >= self.quorum() && unused == self.reachable();
+        self
     }
 
     /// Compares the nodes' clocks. A node whose clock differs from the median by more than half a quarantine cannot
@@ -227,7 +244,7 @@ impl Observation {
     /// Returns true if a new leader can be elected, now or after a quarantine, based on reads alone.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.holder().is_none() && matches!(self.no_leader(), NoLeader::Free | NoLeader::Quarantine(_))
+        self.holder().is_none() && matches!(self.reason_from_votes(), NoLeader::Free | NoLeader::Quarantine(_))
     }
 
     /// Returns a copy in which every quarantine has the same time left, so that two polls can be compared.
@@ -242,6 +259,19 @@ impl Observation {
     /// Returns the reason why there is no leader.
     #[must_use]
     pub fn no_leader(&self) -> NoLeader {
+        // Nodes that reject writes would look unused even to a running replica.
+        if !self.is_unused || self.voters() < self.quorum() {
+            return self.reason_from_votes();
+        }
+        NoLeader::NoQuorum(match self.lease() {
+            Some(lease) => format!("{} is new or was deleted, and no replica has used it: {UNUSED_REMEDY}", lease.node),
+            None => {
+                format!("no replica has used this lock since the Redis nodes started or lost data: {UNUSED_REMEDY}")
+            }
+        })
+    }
+
+    fn reason_from_votes(&self) -> NoLeader {
         let nodes: Vec<_> = self.nodes.iter().map(|node| (node.node.as_str(), node.obstacle())).collect();
         // Include quarantined nodes: their keys block a new leader, although they do not count as votes.
         let holder = self.holder_among(|node| node.error.is_none());
@@ -406,6 +436,26 @@ pub(super) mod tests {
             assert_eq!(reason("q900"), reason("q400"), "{node}");
             assert_ne!(reason("q900"), reason("-"), "{node}");
             assert_ne!(reason("q900"), reason("x"), "{node}");
+        }
+    }
+
+    #[test]
+    fn a_lock_is_unused_only_if_its_quarantine_has_begun_nowhere() {
+        let is_unused = |seen: Observation| seen.with_usage(Duration::from_millis(900)).summary().contains("has used");
+        for (short, expected) in [
+            ("q900 q900 q900", true),
+            ("q900 q900 x", true),
+            ("q900 q900 q899", false),
+            ("q900 q900 -", false),
+            ("qf900 qf900 qf900", false),
+            ("q900 x x", false),
+        ] {
+            assert_eq!(is_unused(observation(short)), expected, "{short}");
+        }
+        // A Lease has the quarantine of the replica that has created it, which may be longer.
+        for (word, expected) in [("q900", true), ("q400", false), ("q2000", false)] {
+            let lease = NodeState::new(BackendKind::lease_node("a", "b"), Ok(&answer(0, word).unwrap()));
+            assert_eq!(is_unused(Observation::new(vec![lease])), expected, "{word}");
         }
     }
 

@@ -69,7 +69,8 @@ impl LockReader {
         let replies: Vec<Option<Reply>> = self.nodes.iter().map(|node| node.reply.clone()).collect();
         let nodes = self.target.names().into_iter().zip(&replies);
         let nodes = nodes.map(|(name, reply)| NodeState::of_reply(name, reply.as_ref())).collect();
-        let mut seen = Observation::new(nodes).with_clocks(&replies, self.target.timing.quarantine());
+        let quarantine = self.target.timing.quarantine();
+        let mut seen = Observation::new(nodes).with_clocks(&replies, quarantine).with_usage(quarantine);
         if self.target.lease.is_some() && seen.nodes[0].error.is_some() {
             seen.nodes[0].detail = self.inbox.last_error.borrow().as_ref().map(|failure| failure.text.clone());
         }

@@ -108,6 +108,7 @@ fn add_local_quarantine(seen: &mut Observation, replica: Option<&serde_json::Val
         let view = local.into_iter().flatten().find(|view| view["node"] == node.node.as_str());
         if let Some(ms @ 1..) = view.and_then(|view| view["quarantineMs"].as_u64()) {
             (node.vote, node.left) = (Vote::Quarantined, node.left.max(Some(Duration::from_millis(ms))));
+            seen.is_unused = false;
         }
     }
 }

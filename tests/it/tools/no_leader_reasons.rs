@@ -105,3 +105,24 @@ fn clocks_that_differ_are_the_reason_everywhere() {
         reason_everywhere(&servers, TIMING, &["1 of 3 Redis nodes can vote, 2 required", &wrong[0], &wrong[1]]);
     assert!(!reason.contains(&servers[1].address()), "the median node is blamed: {reason}");
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_mistyped_lock_is_reported_as_unused_and_a_new_one_as_in_quarantine() {
+    let servers = Servers::start(3);
+    let replica = ReplicaOptions::new(LOCK, "a", &servers.urls()).args(["--ttl=1m"]).start();
+    replica.wait_for_message("node in quarantine", 3, SLOW);
+    for words in [["status", "--control=off"], ["wait", "--timeout=1ms"], ["doctor", "--for=0s"]] {
+        for (lock, is_used) in [("jbo", false), (LOCK, true)] {
+            let mut process = Command::new(binary());
+            process.args(words).args(["--lock", lock, "--ttl=1m", "--redis", &servers.urls().join(",")]);
+            let output = run(words[0], process, SLOW);
+            let text = output.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+            assert_eq!(output.code, 1, "{text}");
+            assert_eq!(text.contains("no replica has used this lock"), !is_used, "{text}");
+            assert_eq!(text.contains("check the lock's name"), !is_used, "{text}");
+            assert_eq!(text.contains("Redis nodes in quarantine for"), is_used, "{text}");
+            assert_eq!(text.contains("Fix: wait"), is_used && words[0] == "doctor", "{text}");
+        }
+    }
+}

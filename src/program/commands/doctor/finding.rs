@@ -2,6 +2,7 @@
 
 use serde::{Serialize, Serializer};
 
+use crate::program::commands::observe::UNUSED_REMEDY;
 use redleader_core::reply::Kind;
 
 /// The severity of a problem.
@@ -242,6 +243,13 @@ impl Finding {
     pub(super) const fn without_quorum(&mut self) {
         if self.problem.prevents_vote() {
             self.cost = "no vote from there, and too few are left: no leader can be elected";
+        }
+    }
+
+    /// Updates the fix of a quarantine for the case that no replica has begun it.
+    pub(super) fn without_replicas(&mut self) {
+        if self.problem == Problem::Quarantined {
+            UNUSED_REMEDY.clone_into(&mut self.remedy);
         }
     }
 
