@@ -58,6 +58,7 @@ use self::report::Report;
 use self::stream::Stream;
 use self::workload::Workload;
 use self::wrapper::Wrapper;
+use self::yaml::NonTextFields;
 use crate::program::config::InjectConfig;
 
 /// The limit of the input.
@@ -88,7 +89,8 @@ pub fn inject(input: &str, config: &InjectConfig) -> Result<Injected, Vec<String
     placeholders::check(&workload, &mut report);
     match changes {
         Some(changes) if report.problems.is_empty() => {
-            Ok(Injected { manifests: stream.write(&changes), summary: report.summary() })
+            let non_text = NonTextFields::new(objects.iter().flat_map(Object::placeholders));
+Ok(Injected { manifests: stream.write(&changes, &non_text), summary: report.summary() })
         }
         Some(_) | None => Err(report.problems),
     }

@@ -21,7 +21,7 @@ pub fn feed(command: &mut Command, input: &[u8]) -> Output {
 }
 
 pub fn command(flags: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_redleader"));
+    let mut command = Command::new(test_support::binary());
     let image = if flags.contains(&"--image") { &[][..] } else { &["--image", IMAGE] };
     command.env_clear().arg("inject").args(image).args(flags);
     command

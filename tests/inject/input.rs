@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use crate::app::{App, MANIFESTS, command, feed, rejection};
+use crate::app::{App, MANIFESTS, command, feed, named, rejection};
 
-fn inject(input: &[u8]) -> String {
+pub fn inject(input: &[u8]) -> String {
     let output = feed(&mut command(&[]), input);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
@@ -181,4 +181,29 @@ fn a_placeholder_for_a_value_that_inject_needs_is_rejected() {
     }
     // A check that saw no volumes would miss their claims.
     App::new().with_pod(json!({"volumes": "${X}"})).is_rejected(&[], &["volumes must be a list"]);
+}
+
+#[test]
+fn a_placeholder_keeps_its_type_when_it_is_replaced_after_inject() {
+    let env = r##"- {name: A, value: "${N}"}
+            - {name: B, value: "${CHANNEL}"}
+            - {name: C, value: '${JSON}'}
+            - {name: D, value: "1.$N"}"##;
+    let pod = r#"priority: ${N}
+      ofNextYear: ${N}
+      securityContext: {runAsUser: "${N}"}
+      containers:"#;
+    let manifests = MANIFESTS.replace(r#"- {name: TITLE, value: "Café"}"#, env).replace("containers:", pod);
+    let mut output = inject(manifests.replace("[/bin/wiki]", r#"[/bin/wiki, "${N}"]"#).as_bytes());
+    for (placeholder, value) in [("${N}", "4"), ("$N", "4"), ("${CHANNEL}", "#alerts"), ("${JSON}", r#"{"a": 1}"#)] {
+        output = output.replace(placeholder, value);
+    }
+
+    let output = App::parse(&output);
+    for pod in [output.pod(), &output.get("Deployment", "wiki")["spec"]["template"]["spec"]] {
+        let texts = ["A", "B", "C", "D"].map(|name| &named(&pod["containers"][0]["env"], name)["value"]);
+        assert_eq!(json!(texts), json!(["4", "#alerts", r#"{"a": 1}"#, "1.4"]));
+        assert_eq!(json!([pod["priority"], pod["ofNextYear"], pod["securityContext"]["runAsUser"]]), json!([4, 4, 4]));
+    }
+    assert_eq!(output.container()["args"][1], "4");
 }

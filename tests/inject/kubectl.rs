@@ -4,6 +4,7 @@ use proptest::strategy::Strategy as _;
 use serde_json::Value;
 
 use crate::app::App;
+use crate::input::inject;
 use crate::properties::{assert_fields_kept, config, runner, with_unknown_fields, yaml_value};
 use crate::tools::tool;
 
@@ -24,6 +25,13 @@ fn changed_documents_mean_the_same_to_kubectl() {
         Ok(())
     });
     result.unwrap();
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn text_of_several_lines_may_begin_with_a_tab() {
+    let input = with_unknown_fields(r#"["\ta\nb", "\n\ta\n", " \n\ta", "\t\n", "a\n\tb"]"#);
+    assert_fields_kept(&read_by_kubectl(&input), &read_by_kubectl(&inject(input.as_bytes())));
 }
 
 /// These differences are the only reason for `src/program/inject/yaml`.

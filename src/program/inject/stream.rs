@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::edit::{Changes, remove};
 use super::object::type_of;
-use super::yaml::{self, CopyBudget};
+use super::yaml::{self, CopyBudget, NonTextFields, PlaceholderQuotes};
 
 const SEPARATOR: &str = "---";
 
@@ -23,6 +23,7 @@ struct Document<'a> {
     source: Option<&'a str>,
     /// The positions of its objects in [`Stream::objects`].
     objects: Range<usize>,
+    quotes: PlaceholderQuotes,
 }
 
 impl<'a> Stream<'a> {
@@ -32,7 +33,8 @@ impl<'a> Stream<'a> {
         if let Some(values) = json_values(input) {
             for mut value in values {
                 convert_floats(&mut value);
-                stream.add(None, value).map_err(|problem| format!("the JSON input {problem}"))?;
+                let quotes = PlaceholderQuotes::default();
+                stream.add(None, value, quotes).map_err(|problem| format!("the JSON input {problem}"))?;
             }
             return Ok(stream);
         }
@@ -42,25 +44,27 @@ impl<'a> Stream<'a> {
             let at = |line: usize, problem: &str| format!("line {} of the input {problem}", first_line + line - 1);
             let (separator, body) = without_separator(source).map_err(|problem| at(1, problem))?;
             let skipped = usize::from(!separator.is_empty());
-            let value = yaml::load(body, &mut copies).map_err(|err| at(skipped + err.line, &err.message))?;
-            stream.add(Some(source), value).map_err(|problem| at(skipped + 1, problem))?;
+            let mut quotes = PlaceholderQuotes::default();
+            let value =
+                yaml::load(body, &mut copies, &mut quotes).map_err(|err| at(skipped + err.line, &err.message))?;
+            stream.add(Some(source), value, quotes).map_err(|problem| at(skipped + 1, problem))?;
             first_line += source.matches('\n').count();
         }
         Ok(stream)
     }
 
-    fn add(&mut self, source: Option<&'a str>, value: Value) -> Result<(), &'static str> {
+    fn add(&mut self, source: Option<&'a str>, value: Value, quotes: PlaceholderQuotes) -> Result<(), &'static str> {
         let start = self.objects.len();
         flatten(value, &mut self.objects)?;
-        self.documents.push(Document { source, objects: start..self.objects.len() });
+        self.documents.push(Document { source, objects: start..self.objects.len(), quotes });
         Ok(())
     }
 
     /// Returns the stream as YAML. A document without changes keeps its bytes, and a changed `List` becomes one
     /// document for each item.
-    pub(super) fn write(&self, changes: &Changes) -> String {
+    pub(super) fn write(&self, changes: &Changes, non_text: &NonTextFields) -> String {
         let mut out = String::new();
-        for Document { source, objects } in &self.documents {
+        for Document { source, objects, quotes } in &self.documents {
             let is_changed = changes.range(objects.clone()).next().is_some();
             if let Some(source) = source.filter(|_| !is_changed) {
                 // kubectl tries to read a stream that begins with a brace as JSON.
@@ -73,7 +77,7 @@ impl<'a> Stream<'a> {
             let replaced = |at| changes.get(&at).map_or(&self.objects[at..=at], Vec::as_slice);
             for (at, object) in objects.clone().flat_map(replaced).enumerate() {
                 out.push_str(source.filter(|_| at == 0).map_or("---\n", heading));
-                out.push_str(&yaml::write(&without_resource_version(object)));
+                out.push_str(&yaml::write(&without_resource_version(object), quotes, non_text));
             }
         }
         out

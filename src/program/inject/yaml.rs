@@ -7,17 +7,8 @@
 
 mod load;
 mod scalar;
-
-use serde_json::Value;
-use serde_saphyr::SerializerOptions;
+mod write;
 
 pub(super) use self::load::{CopyBudget, load};
 pub(super) use self::scalar::from_float;
-
-/// Returns a document without a separator. The crate quotes all text that YAML 1.1 or 1.2 would read as another value.
-pub(super) fn write(value: &Value) -> String {
-    let mut options = SerializerOptions::default();
-    // A folded line would be harder to search for and to compare.
-    options.folded_wrap_chars = usize::MAX;
-    serde_saphyr::to_string_with_options(value, options).expect("YAML can express every JSON value")
-}
+pub(super) use self::write::{NonTextFields, PlaceholderQuotes, write};

@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, StrInput, Tag};
 
 use super::scalar;
+use super::write::PlaceholderQuotes;
 
 /// The limit on nested maps and lists. It is also that of the JSON parser.
 const MAX_DEPTH: usize = 128;
@@ -47,12 +48,12 @@ impl Node {
     }
 }
 
-/// Returns the value of a document, which is null if it has only comments.
-pub(crate) fn load(text: &str, copies: &mut CopyBudget) -> Result<Value, LoadError> {
+/// Returns the value of a document, which is null if it has only comments, and records its `quotes`.
+pub(crate) fn load(text: &str, copies: &mut CopyBudget, quotes: &mut PlaceholderQuotes) -> Result<Value, LoadError> {
     let mut options = Options::default();
     options.set_emit_comments(false);
     let parser = Parser::new_from_str_with_options(text, options);
-    let mut loader = Loader { parser, anchors: BTreeMap::new(), copies, line: 1 };
+    let mut loader = Loader { parser, anchors: BTreeMap::new(), copies, quotes, line: 1 };
     loader.document().map_err(|message| LoadError { line: loader.line, message })
 }
 
@@ -60,6 +61,7 @@ struct Loader<'a> {
     parser: Parser<'a, StrInput<'a>>,
     anchors: BTreeMap<usize, Node>,
     copies: &'a mut CopyBudget,
+    quotes: &'a mut PlaceholderQuotes,
     /// The line of the latest event.
     line: usize,
 }
@@ -90,22 +92,23 @@ impl<'a> Loader<'a> {
                 return Err("begins a second document, which kubectl ignores: put a line `---` before it".to_owned());
             }
             if event.is_node() {
-                document = self.node(event, 0)?.value;
+                document = self.node(event, "", 0)?.value;
             }
         }
     }
 
-    fn node(&mut self, event: Event<'a>, depth: usize) -> Result<Node, String> {
+    fn node(&mut self, event: Event<'a>, key: &str, depth: usize) -> Result<Node, String> {
         check_depth(depth)?;
         let anchor = event.anchor_id();
         let node = if let Event::Scalar(text, style, _, tag) = &event {
+            self.quotes.note(key, text, *style);
             Node::new(scalar_value(text, *style, tag.as_deref())?)
         } else if let Some(anchor) = event.alias_id() {
             let node = self.anchors.get(&anchor).ok_or("has an alias inside its own anchor: remove it")?;
             check_depth(depth + node.height)?;
             self.copies.copy(node)?
         } else if matches!(event, Event::SequenceStart(..)) {
-            self.sequence(depth)?
+            self.sequence(key, depth)?
         } else if matches!(event, Event::MappingStart(..)) {
             self.mapping(depth)?
         } else {
@@ -117,7 +120,7 @@ impl<'a> Loader<'a> {
         Ok(node)
     }
 
-    fn sequence(&mut self, depth: usize) -> Result<Node, String> {
+    fn sequence(&mut self, key: &str, depth: usize) -> Result<Node, String> {
         let mut sequence = Node::new(Value::Null);
         let mut items = Vec::new();
         loop {
@@ -125,7 +128,7 @@ impl<'a> Loader<'a> {
             if matches!(event, Event::SequenceEnd) {
                 return Ok(Node { value: items.into(), ..sequence });
             }
-            items.push(sequence.adopt(self.node(event, depth + 1)?));
+            items.push(sequence.adopt(self.node(event, key, depth + 1)?));
         }
     }
 
@@ -138,10 +141,10 @@ impl<'a> Loader<'a> {
                 return Ok(Node { value: entries.into(), ..mapping });
             }
             let is_merge = event.scalar() == Some(("<<", ScalarStyle::Plain));
-            let key = scalar::key(mapping.adopt(self.node(event, depth + 1)?));
+            let key = scalar::key(mapping.adopt(self.node(event, "", depth + 1)?));
             let key = key.ok_or("has a key that is not text, such as `null` or an unrendered `{{ … }}`: quote it")?;
             let event = self.next()?;
-            let value = mapping.adopt(self.node(event, depth + 1)?);
+            let value = mapping.adopt(self.node(event, &key, depth + 1)?);
             if is_merge {
                 merge(&mut entries, value)?;
             } else {
