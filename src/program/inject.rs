@@ -55,6 +55,7 @@ use self::environment::Environment;
 use self::object::Object;
 use self::ports::Ports;
 use self::report::Report;
+use self::storage::Reach;
 use self::stream::Stream;
 use self::workload::Workload;
 use self::wrapper::Wrapper;
@@ -71,7 +72,7 @@ const DEFAULT_REPLICAS: u32 = 2;
 pub struct Injected {
     /// All manifests, as YAML.
     pub manifests: String,
-    /// The behaviour in outages, the warnings, and the choices that were made.
+    /// The result, the behaviour in outages, the warnings, and the choices that were made.
     pub summary: Vec<String>,
 }
 
@@ -90,7 +91,7 @@ pub fn inject(input: &str, config: &InjectConfig) -> Result<Injected, Vec<String
     match changes {
         Some(changes) if report.problems.is_empty() => {
             let non_text = NonTextFields::new(objects.iter().flat_map(Object::placeholders));
-Ok(Injected { manifests: stream.write(&changes, &non_text), summary: report.summary() })
+            Ok(Injected { manifests: stream.write(&changes, &non_text), summary: report.summary() })
         }
         Some(_) | None => Err(report.problems),
     }
@@ -118,11 +119,12 @@ fn changes(workload: &Workload<'_>, config: &InjectConfig, report: &mut Report) 
     let mut changes = Changes::new();
     let mut pod = workload.raw_pod().clone();
     let mut pod_metadata = controller::pod_metadata(workload);
-    let reach = storage::share(workload, &volumes, config.access_mode, &mut pod, report);
-    placement::place(workload, config.kind, &reach, &mut pod, report);
+    let storage_reach = storage::share(workload, &volumes, config.access_mode, &mut pod, report);
+    placement::place(workload, config.kind, &storage_reach, &mut pod, report);
+    let reach = pod::named_node(&workload.pod).map_or(storage_reach, |name| Reach::Pinned(name.to_owned()));
     // A stopped install gets the same budget and warnings, because it is started again with `kubectl scale`.
     let running_replicas = if replicas == 0 { DEFAULT_REPLICAS } else { replicas };
-    let budget = budget::adapt(workload, &others, &reach, running_replicas, &mut changes, report);
+    let budgets = budget::adapt(workload, &others, &reach, running_replicas, &mut changes, report);
 
     let mut environment = Environment::read(workload, &config.env, report);
     let services = workload.specs::<Service, _>(report);
@@ -143,7 +145,7 @@ fn changes(workload: &Workload<'_>, config: &InjectConfig, report: &mut Report) 
     }
     let run = settings::complete(workload, config, &ports, &mut environment, report)?;
     Wrapper { inject: config, arguments, env: environment.entries, config: &run }.add_to(workload, &mut pod, report);
-    outages::describe(&run, config.kind, &reach, replicas, report);
+    outages::describe(&run, config.kind, &reach, &budgets, replicas, report);
     resources::describe(workload, config.kind, replicas, report);
     resources::check_memory_limit(workload, &run, report);
 
@@ -151,7 +153,7 @@ fn changes(workload: &Workload<'_>, config: &InjectConfig, report: &mut Report) 
     let mut added = access::grant(workload, &run, &mut pod, report);
     added.extend(network::own_policy(workload, &ports, &policies, report));
     added.extend(network::peer_service(workload, &ports, report));
-    added.extend(budget);
+    added.extend(budgets.added);
     let template = json!({"metadata": pod_metadata, "spec": pod});
     added.push(controller::controller(workload, config.kind, replicas, template, report));
     reject_collisions(workload, &added, report);

@@ -63,3 +63,35 @@ fn any_other_budget_stays_and_gets_a_warning_if_it_blocks_drains() {
         assert_eq!(output.summary.contains(BLOCKS), blocks, "{fields}: {}", output.summary);
     }
 }
+
+#[test]
+fn replicas_that_select_one_node_by_name_can_all_be_evicted() {
+    let host = |operator: &str, names: &[&str]| json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": operator, "values": names}]});
+    let any_of = |terms: &[Value]| {
+        let required = json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}});
+        json!({"affinity": {"nodeAffinity": required}})
+    };
+    for (pod, is_named) in [
+        (json!({"nodeSelector": {"kubernetes.io/hostname": "a"}}), true),
+        (any_of(&[host("In", &["a"])]), true),
+        (any_of(&[json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["a"]}]})]), true),
+        (any_of(&[host("In", &["a", "b"])]), false),
+        (any_of(&[host("In", &["a"]), host("In", &["b"])]), false),
+        (any_of(&[host("NotIn", &["a"])]), false),
+        (json!({"nodeSelector": {"disk": "ssd"}}), false),
+    ] {
+        let app = App::new().with_pod(pod.clone());
+        for (input, name) in [(app.clone(), "wiki-ha"), (with_budget(app, &json!({"maxUnavailable": 1})), "other")] {
+            let output = input.inject(&[]);
+            let maximum = &output.get("PodDisruptionBudget", name)["spec"]["maxUnavailable"];
+            if is_named {
+                assert_eq!(maximum, "100%", "{pod}");
+                output.says("down until you uncordon a");
+                output.does_not_say("takes over");
+            } else {
+                assert_eq!(maximum, 1, "{pod}");
+                output.says(&format!("otherwise the PodDisruptionBudget {name} blocks the drain"));
+            }
+        }
+    }
+}

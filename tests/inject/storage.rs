@@ -83,3 +83,26 @@ fn every_other_container_is_named_with_the_shared_volumes_that_it_can_write() {
     }
     App::new().inject(&[]).does_not_say("standbys also run");
 }
+
+#[test]
+fn an_empty_dir_gets_a_warning_if_the_app_can_write_to_nothing_else() {
+    let only = App::new().with_pod(json!({"volumes": [{"name": "data", "emptyDir": {}}]}));
+    only.inject(&[]).warns(&["its own volume data", "stale", "PersistentVolumeClaim"]);
+
+    let read_only = only.with_container(json!({"volumeMounts": {"0": {"readOnly": true}}}));
+    let with_claim = App::new()
+        .with_pod(json!({"volumes": {"1": {"name": "tmp", "emptyDir": {}}}}))
+        .with_container(json!({"volumeMounts": {"1": {"name": "tmp", "mountPath": "/tmp"}}}));
+    for app in [read_only, with_claim] {
+        app.inject(&[]).says("minor differences: each replica has its own volume");
+    }
+}
+
+#[test]
+fn a_host_path_gets_a_warning_unless_the_pod_names_its_node() {
+    const WARNING: &str = "without the files of the hostPath volume data";
+    let app = App::new().with_pod(json!({"volumes": [{"name": "data", "hostPath": {"path": "/a"}}]}));
+    let selecting = |selector: Value| app.clone().with_pod(json!({"nodeSelector": selector})).inject(&[]);
+    selecting(json!({"kubernetes.io/os": "linux"})).warns(&[WARNING]);
+    selecting(json!({"kubernetes.io/hostname": "a"})).does_not_say(WARNING);
+}

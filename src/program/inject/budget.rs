@@ -11,7 +11,16 @@ use super::report::Report;
 use super::storage::Reach;
 use super::workload::Workload;
 
-/// Adapts the existing budgets, or returns a new one if there is none, because two make every eviction fail.
+/// The budgets of the new pods.
+#[derive(Default)]
+pub(super) struct Budgets {
+    /// A new one, if the input has none. Two would make every eviction fail.
+    pub(super) added: Option<Value>,
+    /// The name of one that keeps the last replica until another runs elsewhere.
+    pub(super) needs_other_node: Option<String>,
+}
+
+/// Adapts the existing budgets, or adds one.
 pub(super) fn adapt(
     workload: &Workload<'_>,
     others: &[OtherWorkload<'_>],
@@ -19,7 +28,7 @@ pub(super) fn adapt(
     replicas: u32,
     changes: &mut Changes,
     report: &mut Report,
-) -> Option<Value> {
+) -> Budgets {
     let mut budgets = workload.specs::<PodDisruptionBudget, PodDisruptionBudgetSpec>(report);
     budgets.retain(|budget| selects(budget.spec.selector.as_ref(), &workload.new_labels));
     let replicas = i64::from(replicas);
@@ -45,13 +54,23 @@ pub(super) fn adapt(
             ));
         }
     }
-    if !budgets.is_empty() || *reach != Reach::AnyNode {
-        return None;
+    if !budgets.is_empty() {
+        let strict = budgets.iter().find(|budget| allowed_evictions(&budget.spec, replicas) < replicas);
+        return Budgets { added: None, needs_other_node: strict.map(|budget| budget.object.name().to_owned()) };
     }
+    add(workload, reach)
+}
+
+fn add(workload: &Workload<'_>, reach: &Reach) -> Budgets {
+    let maximum = match reach {
+        Reach::AnyNode => json!(1),
+        // If it were left out, `kubectl apply` would keep a stricter one from an earlier run.
+        Reach::Pinned(_) => json!("100%"),
+        Reach::OneNode(_) => return Budgets::default(),
+    };
     let mut budget = workload.new_object::<PodDisruptionBudget>();
-    budget["spec"] =
-        json!({"maxUnavailable": 1, "unhealthyPodEvictionPolicy": "AlwaysAllow", "selector": workload.new_pods()});
-    Some(budget)
+    budget["spec"] = json!({"maxUnavailable": maximum, "unhealthyPodEvictionPolicy": "AlwaysAllow", "selector": workload.new_pods()});
+    Budgets { added: Some(budget), needs_other_node: (*reach == Reach::AnyNode).then(|| workload.new_name.clone()) }
 }
 
 /// Returns true if a budget also protects other pods. One that needs no label does so for any pod in the namespace.

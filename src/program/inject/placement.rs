@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::edit::push;
 use super::object::{has, items, selects};
 use super::original::LABEL;
+use super::pod::HOST;
 use super::report::Report;
 use super::storage::Reach;
 use super::workload::Workload;
@@ -13,7 +14,6 @@ use crate::program::config::WorkloadKind;
 
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
-const HOST: &str = "kubernetes.io/hostname";
 const OS: &str = "kubernetes.io/os";
 const LINUX: &str = "linux";
 

@@ -1,9 +1,33 @@
 //! Queries on a typed pod spec.
 
-use k8s_openapi::api::core::v1::{Container, ContainerPort, PodSpec, Probe};
+use k8s_openapi::api::core::v1::{Container, ContainerPort, NodeSelectorTerm, PodSpec, Probe};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::object::{items, text};
+
+/// The label with a Kubernetes node's name.
+pub(super) const HOST: &str = "kubernetes.io/hostname";
+
+/// Returns the only Kubernetes node that can run the pod, if its selector or its required affinity names one.
+pub(super) fn named_node(pod: &PodSpec) -> Option<&str> {
+    if let Some(name) = pod.node_selector.as_ref().and_then(|selector| selector.get(HOST)) {
+        return Some(name);
+    }
+    let affinity = pod.affinity.as_ref()?.node_affinity.as_ref()?;
+    let terms = &affinity.required_during_scheduling_ignored_during_execution.as_ref()?.node_selector_terms;
+    // The terms are alternatives.
+    let name = node_in(terms.first()?)?;
+    terms.iter().all(|term| node_in(term) == Some(name)).then_some(name)
+}
+
+fn node_in(term: &NodeSelectorTerm) -> Option<&str> {
+    let by_label = items(&term.match_expressions).iter().filter(|rule| rule.key == HOST);
+    let by_field = items(&term.match_fields).iter().filter(|rule| rule.key == "metadata.name");
+    by_label.chain(by_field).find_map(|rule| match items(&rule.values) {
+        [only] if rule.operator == "In" => Some(only.as_str()),
+        _ => None,
+    })
+}
 
 /// Returns the containers and the init containers.
 pub(super) fn all_containers(pod: &PodSpec) -> impl Iterator<Item = &Container> {

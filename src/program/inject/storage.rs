@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::edit::push;
 use super::object::{has, items, text};
-use super::pod::all_containers;
+use super::pod::{HOST, all_containers, named_node};
 use super::report::{Report, list, named};
 use super::volumes::{Source, Volume};
 use super::workload::Workload;
@@ -16,6 +16,8 @@ pub(super) enum Reach {
     AnyNode,
     /// All replicas must share a Kubernetes node, because of this storage.
     OneNode(String),
+    /// The original selects this Kubernetes node by name, so the replicas cannot move.
+    Pinned(String),
 }
 
 /// A claim that the pod mounts.
@@ -64,8 +66,7 @@ pub(super) fn share(
         warn_if_ignored(mode, &claims, report);
     }
     if !per_pod.is_empty() {
-        let own = named("volume", &per_pod);
-        report.mention(format!("each replica has its own {own}, so a new leader does not find the last one's files"));
+        describe_own_volumes(workload, volumes, &per_pod, report);
     }
     // Otherwise, the kubelet changes the owner and mode of the leader's files whenever a standby starts.
     if workload.pod.security_context.as_ref().is_none_or(|context| context.fs_group_change_policy.is_none()) {
@@ -73,6 +74,23 @@ pub(super) fn share(
     }
     check_retention(workload, report);
     if on_one_node.is_empty() { Reach::AnyNode } else { Reach::OneNode(list(on_one_node)) }
+}
+
+fn describe_own_volumes(workload: &Workload<'_>, volumes: &[Volume<'_>], per_pod: &[&str], report: &mut Report) {
+    let own = named("volume", per_pod);
+    let difference = format!("each replica has its own {own}, so a new leader does not find the last one's files");
+    let written = || volumes.iter().filter(|volume| volume.is_writable_by(workload.app()));
+    // Alongside a shared volume, they usually hold only temporary files.
+    let may_hold_data =
+        written().any(|it| matches!(it.source, Source::PerPod)) && !written().any(Volume::may_be_shared);
+    if may_hold_data {
+        report.warn_of_danger(format!(
+            "{difference}, even after a crash, and may find stale ones of its own: if the app keeps data there, use a \
+             PersistentVolumeClaim"
+        ));
+    } else {
+        report.mention(difference);
+    }
 }
 
 fn declared_claim(workload: &Workload<'_>, name: &str, report: &mut Report) -> Claim {
@@ -93,12 +111,11 @@ fn mount_existing_claim(workload: &Workload<'_>, template: &str, pod: &mut Value
 }
 
 fn warn_of_another_node(workload: &Workload<'_>, volume: &str, report: &mut Report) {
-    let has_selector = workload.pod.node_selector.as_ref().is_some_and(|selector| !selector.is_empty());
-    let has_affinity = workload.pod.affinity.as_ref().is_some_and(|affinity| affinity.node_affinity.is_some());
-    if !has_selector && !has_affinity {
+    // Any other label may be on several Kubernetes nodes.
+    if named_node(&workload.pod).is_none() {
         report.warn_of_danger(format!(
             "the replicas may start on another Kubernetes node than the original, without the files of the hostPath \
-             volume {volume}: add a nodeSelector for the one that has the data"
+             volume {volume}: select the one that has the data, with the nodeSelector {HOST}"
         ));
     }
 }
