@@ -40,6 +40,7 @@ pub fn rejection(input: &[u8], flags: &[&str]) -> String {
 #[derive(Clone)]
 pub struct App {
     pub objects: Vec<Value>,
+    /// The summary, with each wrapped entry on one line.
     pub summary: String,
 }
 
@@ -106,7 +107,7 @@ impl App {
     #[track_caller]
     pub fn inject(&self, flags: &[&str]) -> Self {
         let output = feed(&mut command(flags), self.json().as_bytes());
-        let summary = String::from_utf8(output.stderr).unwrap();
+        let summary = String::from_utf8(output.stderr).unwrap().replace("\n  ", " ");
         assert!(output.status.success(), "{summary}");
         Self { summary, ..Self::parse(&String::from_utf8(output.stdout).unwrap()) }
     }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::app::App;
+use crate::app::{App, MANIFESTS, command, feed};
 
 #[test]
 fn it_begins_with_the_three_outages_and_the_flag_that_improves_each() {
@@ -17,8 +17,8 @@ fn it_begins_with_the_three_outages_and_the_flag_that_improves_each() {
         (one_node, &on_redis, ["keeps running", "have moved together", "until you fence"]),
     ] {
         let summary = app.inject(flags).summary;
-        let beginnings = ["API server outage: ", "drain ", "loss of a Kubernetes node: "];
-        for ((line, beginning), words) in summary.lines().zip(beginnings).zip(expected) {
+        let beginnings = ["in an API server outage: ", "in a drain ", "at the loss of a Kubernetes node: "];
+        for ((line, beginning), words) in summary.lines().skip(1).zip(beginnings).zip(expected) {
             assert!(line.starts_with(beginning) && line.contains(words), "{words:?} in {line}");
         }
     }
@@ -32,7 +32,7 @@ fn it_has_the_command_that_stops_the_app() {
 
 /// The objects have the features of Bitnami's PostgreSQL chart with its default values.
 #[test]
-fn for_a_database_it_has_dangerous_warnings_first_and_at_most_15_lines() {
+fn for_a_database_it_has_dangerous_warnings_first_and_at_most_15_entries() {
     let selector = json!({"matchLabels": {"app": "wiki"}});
     let probe = json!({"httpGet": null, "exec": {"command": ["pg_isready"]}});
     let resources = json!({"limits": {"cpu": "150m", "memory": "192Mi"}});
@@ -52,7 +52,7 @@ fn for_a_database_it_has_dangerous_warnings_first_and_at_most_15_lines() {
         .add("policy/v1", "PodDisruptionBudget", json!({"spec": {"selector": selector, "maxUnavailable": 1}}))
         .inject(&[]);
 
-    let lines: Vec<&str> = output.summary.lines().collect();
+    let lines: Vec<&str> = output.summary.lines().skip(1).collect();
     assert!(lines.len() <= 15, "{}", output.summary);
     let in_order =
         ["pod's own address", "gets a service account token", "wiki-0 no longer", "headless", "minor differences"];
@@ -60,4 +60,38 @@ fn for_a_database_it_has_dangerous_warnings_first_and_at_most_15_lines() {
         assert!(line.contains(words), "{words:?} in {}", output.summary);
     }
     assert!(lines[7].contains("volumes empty-dir, dshm") && lines[7].contains("maxUnavailable 100%"), "{}", lines[7]);
+}
+
+#[test]
+fn it_has_the_result_as_its_heading_and_fits_a_terminal() {
+    let summary = String::from_utf8(feed(&mut command(&[]), MANIFESTS.as_bytes()).stderr).unwrap();
+    assert!(summary.starts_with("injected: Deployment wiki gets 0 replicas"), "{summary}");
+    assert!(summary.lines().all(|line| line.len() <= 80), "{summary}");
+}
+
+#[test]
+fn it_has_a_start_limit_only_if_a_probe_enforces_one() {
+    let app = App::new().with_container(json!({"livenessProbe": null}));
+    app.inject(&[]).says("the app has unlimited time to start");
+    let probe = json!({"tcpSocket": {"port": 8080}, "failureThreshold": 9});
+    app.with_container(json!({"startupProbe": probe})).inject(&[]).says("the app has 90s to start");
+}
+
+#[test]
+fn it_warns_of_a_dropped_update_strategy() {
+    let with = |strategy| App::new().stateful(json!({"updateStrategy": strategy})).inject(&[]);
+    with(json!({"type": "OnDelete"})).warns(&["OnDelete is dropped"]);
+    with(json!({"rollingUpdate": {"partition": 1}})).warns(&["partition is dropped"]);
+    with(json!({"type": "RollingUpdate", "rollingUpdate": {"partition": 0}})).does_not_say("is dropped");
+}
+
+#[test]
+fn it_reserves_the_peer_port_for_the_replicas_whether_or_not_it_sees_a_policy() {
+    let rules = json!({"spec": {"rules": [{"to": [{"operation": {"ports": ["8080"]}}]}]}});
+    for app in [App::new(), App::new().add("security.istio.io/v1", "AuthorizationPolicy", rules)] {
+        let output = app.inject(&[]);
+        output.says("the replicas, and nobody else, reach each other on the peer port 9798");
+        assert_eq!(output.summary.matches("peer port").count(), 1, "{}", output.summary);
+    }
+    App::new().without("Service").inject(&[]).does_not_say("peer port");
 }

@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal as _, Read as _, Write as _};
 
+use super::layout::wrap;
 use super::output::{CommandOutput, Stream};
 use crate::input;
 use crate::program::config::InjectConfig;
@@ -24,7 +25,7 @@ pub fn inject(config: InjectConfig) -> CommandOutput {
     // The manifests bypass `Lines`, whose escapes would change the documents that must pass unchanged.
     let mut stdout = io::stdout().lock();
     match stdout.write_all(manifests.as_bytes()).and_then(|()| stdout.flush()) {
-        Ok(()) => CommandOutput { text: lines(&summary), stream: Stream::Stderr, code: ExitCode::Success },
+        Ok(()) => CommandOutput { text: wrapped(&summary), stream: Stream::Stderr, code: ExitCode::Success },
         Err(err) => CommandOutput::error(ExitCode::Failed, format!("the manifests on stdout are incomplete: {err}")),
     }
 }
@@ -44,6 +45,14 @@ fn read() -> Result<String, String> {
     let text = input::text(bytes).map_err(|err| format!("stdin: {err}"))?;
     // Documents are split at line feeds, which a file from classic Mac OS lacks.
     Ok(if text.contains('\n') { text } else { text.replace('\r', "\n") })
+}
+
+fn wrapped(summary: &[String]) -> Lines {
+    let mut out = Lines::default();
+    for line in lines(summary).lines() {
+        wrap(&mut out, "", "  ", line);
+    }
+    out
 }
 
 fn lines(texts: &[String]) -> Lines {

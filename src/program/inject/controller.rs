@@ -52,6 +52,7 @@ pub(super) fn controller(
         WorkloadKind::StatefulSet => stateful_set(workload, report),
     };
     copy_annotations(workload, &mut controller["metadata"], report);
+    check_update_strategy(workload, report);
 
     let mut selector = workload.spec.selector().clone();
     selector.match_labels.get_or_insert_default().extend(workload.added_labels.clone());
@@ -63,14 +64,24 @@ pub(super) fn controller(
     copy_field(workload, "revisionHistoryLimit", spec);
 
     let name = &workload.new_name;
-    report.note(format!(
-        "{} gets 0 replicas, and the new {} {name} gets {replicas}, so stop the app with: kubectl scale {}/{name} \
-         --replicas=0",
-        workload.object.title(),
-        kind.as_str(),
-        kind.as_str().to_lowercase()
-    ));
+    let kind = kind.as_str();
+    let original = workload.object.title();
+    report.heading = format!("injected: {original} gets 0 replicas, and the new {kind} {name} gets {replicas}");
+    report.note(format!("to stop the app: kubectl scale {}/{name} --replicas=0", kind.to_lowercase()));
     controller
+}
+
+/// Warns if the original's strategy has kept its pod from being replaced at each change.
+fn check_update_strategy(workload: &Workload<'_>, report: &mut Report) {
+    let Some(strategy) = workload.spec.stateful().and_then(|spec| spec.update_strategy.as_ref()) else { return };
+    let partition = strategy.rolling_update.as_ref().and_then(|rolling| rolling.partition).unwrap_or(0);
+    let setting = match text(&strategy.type_) {
+        "OnDelete" => "type OnDelete",
+        _ if partition > 0 => "partition",
+        _ => return,
+    };
+    report
+        .warn(format!("the updateStrategy's {setting} is dropped, so each change of the pod restarts the app at once"));
 }
 
 fn deployment(workload: &Workload<'_>) -> Value {

@@ -45,6 +45,15 @@ pub(super) fn own_policy(
         ));
     }
 
+    // A policy of a service mesh or of the network plugin may name no port, and need not be in the input.
+    if ports.has_proxy() {
+        report.note(format!(
+            "network and service mesh policies must let the replicas, and nobody else, reach each other on the peer \
+             port {}",
+            ports.peer
+        ));
+    }
+
     let mut spec = json!({});
     let replicas = json!([{"podSelector": workload.new_pods()}]);
     if applied.iter().any(|policy| isolates_ingress(&policy.spec)) {

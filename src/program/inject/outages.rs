@@ -6,12 +6,19 @@ use super::storage::Reach;
 use crate::program::config::{Config, WorkloadKind};
 use redleader_core::timing::Short;
 
-/// Adds the lines with which the summary begins.
-pub(super) fn describe(config: &Config, kind: WorkloadKind, reach: &Reach, budgets: &Budgets, replicas: u32, report: &mut Report) {
+/// Adds the lines that follow the summary's heading.
+pub(super) fn describe(
+    config: &Config,
+    kind: WorkloadKind,
+    reach: &Reach,
+    budgets: &Budgets,
+    replicas: u32,
+    report: &mut Report,
+) {
     report.outages = vec![
-        format!("API server outage: {}", api_server_outage(config)),
-        format!("drain (with --delete-emptydir-data): {}", drain(kind, reach, budgets, replicas)),
-        format!("loss of a Kubernetes node: {}", node_loss(config, reach, replicas)),
+        format!("in an API server outage: {}", api_server_outage(config)),
+        format!("in a drain (with --delete-emptydir-data): {}", drain(kind, reach, budgets, replicas)),
+        format!("at the loss of a Kubernetes node: {}", node_loss(config, reach, replicas)),
     ];
     if kind == WorkloadKind::StatefulSet && *reach == Reach::AnyNode {
         report.warn(
@@ -52,13 +59,13 @@ fn drain(kind: WorkloadKind, reach: &Reach, budgets: &Budgets, replicas: u32) ->
         (Reach::OneNode(_), WorkloadKind::StatefulSet) => {
             "the app is down until all replicas have moved together".to_owned()
         }
-        (Reach::NamedNode(name), _) => format!("the app is down until you uncordon {name}, which the pod selects"),
+        (Reach::Pinned(name), _) => format!("the app is down until you uncordon {name}, which the pod selects"),
     }
 }
 
 fn node_loss(config: &Config, reach: &Reach, replicas: u32) -> String {
     match reach {
-        Reach::NamedNode(name) => format!("the app is down until {name} is back, because all replicas are there"),
+        Reach::Pinned(name) => format!("the app is down until {name} is back, because all replicas are there"),
         Reach::OneNode(storage) => format!(
             "the app is down until you fence that node, because all replicas are there with {storage}; no flag avoids \
              that, but a ReadWriteMany claim does"

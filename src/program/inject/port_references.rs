@@ -77,9 +77,8 @@ pub(super) fn warn_of_others(workload: &Workload<'_>, ports: &Ports<'_>, report:
         if !named.is_empty() {
             report.warn_of_danger(format!(
                 "{reference} names the app's port, but clients now reach the proxy port, so its rule may stop applying \
-                 or drop their traffic: if it means the pod's port, add {}, and treat the peer port {} alike",
-                list(named.iter().map(|port| format!("{} alongside {}", port.proxy_port, port.number))),
-                ports.peer
+                 or drop their traffic: if it means the pod's port, add {}",
+                list(named.iter().map(|port| format!("{} alongside {}", port.proxy_port, port.number)))
             ));
         }
     }

@@ -9,6 +9,8 @@ use super::object::Object;
 pub(super) struct Report {
     /// The reasons to reject the input.
     pub(super) problems: Vec<String>,
+    /// The summary's first line, which says what was done.
+    pub(super) heading: String,
     /// The behaviour of the install in each kind of outage.
     pub(super) outages: Vec<String>,
     dangers: Vec<String>,
@@ -51,7 +53,7 @@ impl Report {
     /// Returns the lines of the summary, the most important ones first.
     pub(super) fn summary(self) -> Vec<String> {
         let minor = (!self.minor.is_empty()).then(|| format!("minor differences: {}", self.minor.join("; ")));
-        [self.outages, self.dangers, self.warnings, Vec::from_iter(minor), self.notes].concat()
+        [vec![self.heading], self.outages, self.dangers, self.warnings, Vec::from_iter(minor), self.notes].concat()
     }
 }
 

@@ -95,11 +95,14 @@ pub(super) fn check_result(workload: &Workload<'_>, config: &Config, report: &mu
         }
         lock = format!("the Lease {}", lease.name);
     }
-    let start = Short(config.watched_app.start_budget);
+    let app = &config.watched_app;
+    // Only these checks stop an app that has not started.
+    let start = if app.startup_check.is_some() || app.liveness_check.is_some() {
+        format!("{} to start (REDLEADER_APP_GRACE)", Short(app.start_budget))
+    } else {
+        "unlimited time to start".to_owned()
+    };
     let stop = Short(config.target.timing.stop_timeout());
-    report.note(format!(
-        "the lock is {lock}; the app has {start} to start (REDLEADER_APP_GRACE), and {stop} to stop \
-         (REDLEADER_STOP_TIMEOUT)"
-    ));
+    report.note(format!("the lock is {lock}; the app has {start}, and {stop} to stop (REDLEADER_STOP_TIMEOUT)"));
     config.warnings.iter().for_each(|warning| report.warn(cli::with_variable_names(warning)));
 }
