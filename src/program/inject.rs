@@ -121,6 +121,7 @@ fn changes(workload: &Workload<'_>, config: &InjectConfig, report: &mut Report) 
     let mut pod_metadata = controller::pod_metadata(workload);
     let storage_reach = storage::share(workload, &volumes, config.access_mode, &mut pod, report);
     placement::place(workload, config.kind, &storage_reach, &mut pod, report);
+    let can_storage_spread = storage_reach == Reach::AnyNode;
     let reach = pod::named_node(&workload.pod).map_or(storage_reach, |name| Reach::Pinned(name.to_owned()));
     // A stopped install gets the same budget and warnings, because it is started again with `kubectl scale`.
     let running_replicas = if replicas == 0 { DEFAULT_REPLICAS } else { replicas };
@@ -153,7 +154,10 @@ fn changes(workload: &Workload<'_>, config: &InjectConfig, report: &mut Report) 
     let mut added = access::grant(workload, &run, &mut pod, report);
     added.extend(network::own_policy(workload, &ports, &policies, report));
     added.extend(network::peer_service(workload, &ports, report));
-    added.extend(budgets.added);
+    // Otherwise no earlier run has added a budget, and a new one could collide with one that is not in the input.
+    if can_storage_spread {
+        added.extend(budgets.added);
+    }
     let template = json!({"metadata": pod_metadata, "spec": pod});
     added.push(controller::controller(workload, config.kind, replicas, template, report));
     reject_collisions(workload, &added, report);

@@ -104,5 +104,7 @@ fn a_host_path_gets_a_warning_unless_the_pod_names_its_node() {
     let app = App::new().with_pod(json!({"volumes": [{"name": "data", "hostPath": {"path": "/a"}}]}));
     let selecting = |selector: Value| app.clone().with_pod(json!({"nodeSelector": selector})).inject(&[]);
     selecting(json!({"kubernetes.io/os": "linux"})).warns(&[WARNING]);
-    selecting(json!({"kubernetes.io/hostname": "a"})).does_not_say(WARNING);
+    let pinned = selecting(json!({"kubernetes.io/hostname": "a"}));
+    pinned.does_not_say(WARNING);
+    assert_eq!(pinned.added("PodDisruptionBudget"), &Value::Null);
 }

@@ -69,7 +69,11 @@ fn add(workload: &Workload<'_>, reach: &Reach) -> Budgets {
         Reach::OneNode(_) => return Budgets::default(),
     };
     let mut budget = workload.new_object::<PodDisruptionBudget>();
-    budget["spec"] = json!({"maxUnavailable": maximum, "unhealthyPodEvictionPolicy": "AlwaysAllow", "selector": workload.new_pods()});
+    budget["spec"] = json!({
+        "maxUnavailable": maximum,
+        "unhealthyPodEvictionPolicy": "AlwaysAllow",
+        "selector": workload.new_pods(),
+    });
     Budgets { added: Some(budget), needs_other_node: (*reach == Reach::AnyNode).then(|| workload.new_name.clone()) }
 }
 
