@@ -171,7 +171,7 @@ wrap:
   onElected: ""
   # A command that runs after `app.command` has stopped, before the lock is released.
   onSteppedDown: ""
-  # Timeout of `onElected` and of `onSteppedDown`. Defaults to half of `grace`.
+  # Timeout of `onElected` and of `onSteppedDown`. Defaults to the app grace and to half of `grace`, respectively.
   hookTimeout: ""
 
 ## Lock and backend

@@ -21,7 +21,7 @@ pub fn feed(command: &mut Command, input: &[u8]) -> Output {
 }
 
 pub fn command(flags: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_redleader"));
+    let mut command = Command::new(test_support::binary());
     let image = if flags.contains(&"--image") { &[][..] } else { &["--image", IMAGE] };
     command.env_clear().arg("inject").args(image).args(flags);
     command
@@ -40,6 +40,7 @@ pub fn rejection(input: &[u8], flags: &[&str]) -> String {
 #[derive(Clone)]
 pub struct App {
     pub objects: Vec<Value>,
+    /// The summary, with each wrapped entry on one line.
     pub summary: String,
 }
 
@@ -106,7 +107,7 @@ impl App {
     #[track_caller]
     pub fn inject(&self, flags: &[&str]) -> Self {
         let output = feed(&mut command(flags), self.json().as_bytes());
-        let summary = String::from_utf8(output.stderr).unwrap();
+        let summary = String::from_utf8(output.stderr).unwrap().replace("\n  ", " ");
         assert!(output.status.success(), "{summary}");
         Self { summary, ..Self::parse(&String::from_utf8(output.stdout).unwrap()) }
     }

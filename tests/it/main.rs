@@ -101,6 +101,8 @@ mod tools {
     pub mod doctor;
     mod doctor_clocks;
     mod doctor_errors;
+    mod doctor_remedies;
+    mod help;
     mod no_leader_reasons;
     mod offline;
     mod replicas;
