@@ -31,6 +31,10 @@ rules.yaml) and optionally clusterLabel.
       {{- if .alert -}}
         {{- with get ($.for | default dict) $name -}}{{- $_ := set $rule "for" . -}}{{- end -}}
         {{- $labels := merge (dict) ($.additionalRuleLabels | default dict) .labels -}}
+        {{- if eq $name "RedleaderNodesColocated" -}}
+          {{- /* This label tells the alerts of two releases apart. */ -}}
+          {{- $_ := unset $labels "statefulset" -}}
+        {{- end -}}
         {{- with get ($.severity | default dict) $name -}}{{- $_ := set $labels "severity" . -}}{{- end -}}
         {{- $annotations := merge (dict) ($.additionalRuleAnnotations | default dict) .annotations -}}
         {{- with $.runbookUrl -}}

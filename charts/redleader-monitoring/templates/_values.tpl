@@ -49,7 +49,8 @@ Adds the keys that the library's templates need to a values section: (dict "cont
   {{- end -}}
 {{- end -}}
 {{- $groupings := regexFindAll "by \\([^)]*\\)" .file -1 | join "" | replace "by (cluster" .clusterLabel -}}
-{{- range $label := regexFindAll "\\w+" $groupings -1 -}}
+{{- /* Earlier charts accept `statefulset`, so the one alert that needs this label keeps its own instead. */ -}}
+{{- range $label := without (regexFindAll "\\w+" $groupings -1) "statefulset" -}}
   {{- if hasKey ($.additionalRuleLabels | default dict) $label -}}
     {{- fail (printf "rules.additionalRuleLabels.%s: the rules tell alerts apart by this label, and Prometheus drops all alerts of a rule if two have the same labels; route by a label of your own, such as team, and name a cluster in externalLabels of Prometheus" $label) -}}
   {{- end -}}

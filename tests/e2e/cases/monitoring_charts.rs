@@ -179,6 +179,7 @@ fn values_reach_the_rules(cluster: &Cluster) {
         ("clusterLabel=dc", "and on (dc) "),
         ("rules.runbookUrl=https://git.example/r/", ": https://git.example/r/docs/runbooks/RedleaderNoLeader.md\n"),
         ("rules.additionalRuleLabels.team=night", "team: night\n"),
+        ("rules.additionalRuleLabels.statefulset=a", "statefulset: a\n"),
         ("rules.additionalRuleLabels.cluster=a,clusterLabel=dc", "cluster: a\n"),
         ("rules.severity.RedleaderNoLeader=page", "severity: page\n"),
         ("rules.for.RedleaderNodeDown=37m", "for: 37m\n"),

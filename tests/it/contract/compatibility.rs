@@ -203,14 +203,40 @@ fn a_failed_liveness_check_has_the_same_effect() {
     }
 }
 
+/// Flags that 0.7.0 added to the wrapper.
+const FAILURE_FLAGS: [&str; 2] = ["--readiness-check", "--exit-on-failure"];
+
+#[test]
+#[ignore = "needs an earlier release: make test"]
+fn a_readiness_check_and_an_exit_on_failure_have_the_same_effect() {
+    let both = Binaries::find();
+    let server = Server::start(Flavour::Redis70, ServerOptions::new());
+    let files = TempDir::new();
+    let [readiness_check, exit_on_failure] = FAILURE_FLAGS;
+    let has_flag = |binary: &&PathBuf| flags(binary, "run").contains_key(exit_on_failure);
+    for (binary, lock) in [&both.last, &both.this].into_iter().filter(has_flag).zip(["first", "second"]) {
+        let script = format!("until [ -e {} ]; do sleep 0.1; done", files.join(lock).display());
+        let options = ReplicaOptions::new(lock, "a", &[server.url()]).binary(binary.clone());
+        let options = options.args(["--ttl", "2s", "--node-timeout", "300ms", "--routing-delay", "0s"]);
+        let job = options.args([readiness_check, "file:/", exit_on_failure]).child(["sh", "-c", &script]).start();
+        job.wait_for_message("app serving", 1, SOON);
+        files.write(lock, "");
+        assert_eq!(job.wait_exit(SOON), 1, "even the exit code 0 is a failure");
+    }
+}
+
 /// Flags of the Lease backend, which `tests/e2e` covers on a real API server.
 const LEASE_FLAGS: [&str; 3] = ["--lease", "--kubeconfig", "--context"];
 
 /// Flags of the proxy.
 const PROXY_FLAGS: [&str; 3] = ["--proxy", "--peer-address", "--proxy-max-connections"];
-/// Flags that 0.5.0 added to the proxy, each with a value.
-const PROXY_TIMING: [[&str; 2]; 3] =
-    [["--proxy-drain-timeout", "1s"], ["--proxy-startup-check", "file:/"], ["--routing-delay", "0s"]];
+/// Flags that later releases added to the proxy, each with a value.
+const LATER_PROXY_FLAGS: [[&str; 2]; 4] = [
+    ["--proxy-drain-timeout", "1s"],
+    ["--proxy-startup-check", "file:/"],
+    ["--routing-delay", "0s"],
+    ["--proxy-forwarded-for", "keep"],
+];
 
 /// A replica with the proxy stores its peer address in the lock's value, between its identity and the nonce.
 #[test]
@@ -231,8 +257,8 @@ fn each_build_reads_a_holder_with_a_peer_address() {
         let ports = format!("http:{}={}", front.address(), app.address());
         let words = [proxy, &ports, peer_address, &peer.address(), max_connections, "100"];
         let known = flags(writer, "run");
-        let timing = PROXY_TIMING.into_iter().filter(|[flag, _]| known.contains_key(*flag)).flatten();
-        let holder = options("holder", writer).args(words).args(timing).start();
+        let later = LATER_PROXY_FLAGS.into_iter().filter(|[flag, _]| known.contains_key(*flag)).flatten();
+        let holder = options("holder", writer).args(words).args(later).start();
         let token = holder.wait_elected(1, SOON).number("token").unwrap();
 
         let value = eventually("a node has the lock", SOON, || servers.values(lock).into_iter().flatten().next());
@@ -516,8 +542,9 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
             given.contains(&flag)
                 || APP_FLAGS.contains(&flag)
                 || flag == LIVENESS_CHECK
+                || FAILURE_FLAGS.contains(&flag)
                 || PROXY_FLAGS.contains(&flag)
-                || PROXY_TIMING.iter().any(|[name, _]| *name == flag)
+                || LATER_PROXY_FLAGS.iter().any(|[name, _]| *name == flag)
                 || LEASE_FLAGS.contains(&flag)
                 || SINCE_0_3_0.iter().any(|words| words.contains(flag))
                 || settings.iter().any(|(name, _)| *name == flag)

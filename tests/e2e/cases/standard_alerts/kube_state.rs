@@ -10,7 +10,8 @@ use test_support::wait::eventually;
 use test_support::{Port, Process};
 
 /// The kinds that the alerts refer to, with their API paths.
-const KINDS: [(&str, &str); 5] = [
+const KINDS: [(&str, &str); 6] = [
+    ("service", "api/v1"),
     ("pod", "api/v1"),
     ("deployment", "apis/apps/v1"),
     ("replicaset", "apis/apps/v1"),
@@ -30,7 +31,8 @@ pub fn state(cluster: &Cluster, namespaces: &[&str]) -> String {
     let process = Process::start("kube-state-metrics", command);
     let state = eventually("kube-state-metrics has read every object", LONG, || {
         let (_, text) = get_within(&port.address(), SLOW_TIMEOUT, "/metrics")?;
-        namespaces.iter().all(|namespace| is_complete(cluster, namespace, &text)).then_some(text)
+        let has_nodes = text.contains("\nkube_node_info{");
+        (has_nodes && namespaces.iter().all(|namespace| is_complete(cluster, namespace, &text))).then_some(text)
     });
     process.kill();
     state
