@@ -31,6 +31,7 @@ use redleader::program::http::{ControlAddress, Endpoints, Reporter, bind_tcp, co
 use redleader::program::inject;
 use redleader::program::output::lines::{self, Lines, MAX_BYTES};
 use redleader::program::proxy::greeting::{Answer as PeerAnswer, Greeting};
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::name::{Identity, Owner, Replica};
 use redleader_core::reply::{Claim, Ended, Operation, Outcome, Verdict};
 use redleader_core::timing::{Timing, TimingConfig};
@@ -347,6 +348,7 @@ impl HttpServer {
         let core_config = CoreConfig {
             identity: replica.identity.clone(),
             lock_config: Arc::new(LockConfig {
+                backend: BackendKind::Redis,
                 nodes: nodes.to_vec(),
                 list: "".into(),
                 timing: Timing::new(&TimingConfig::with_ttl(ttl)).expect("the default timing is valid"),

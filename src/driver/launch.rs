@@ -17,6 +17,7 @@ use crate::backend::cas::CasNode;
 use crate::backend::redis::node::NodeSettings;
 use crate::backend::redis::script::{Scripts, fingerprint};
 use crate::clock::{self, Moment};
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::name::{HostFingerprint, Replica};
 use redleader_core::request::Request;
 use redleader_core::timing::Timing;
@@ -62,7 +63,7 @@ impl Election {
         observer: Arc<dyn Observer>,
     ) -> io::Result<(Self, Watch, Requests)> {
         let names = nodes.iter().map(|node| node.url.name()).collect();
-        Ok(Self::on(LoopHandle::on(&nodes)?, replica, names, &nodes, config, observer))
+        Ok(Self::on(LoopHandle::on(&nodes)?, replica, BackendKind::Redis, names, &nodes, config, observer))
     }
 
     /// Creates an election on the CAS backend called `name`. `connect` runs in the context of the event loop's runtime.
@@ -78,12 +79,13 @@ impl Election {
     ) -> io::Result<(Self, Watch, Requests)> {
         let handle = Arc::new(LoopHandle::start_thread(Vec::new())?);
         handle.client().attach(handle.enter(connect)?);
-        Ok(Self::on(handle, replica, vec![name], &[], config, observer))
+        Ok(Self::on(handle, replica, BackendKind::Lease, vec![name], &[], config, observer))
     }
 
     fn on(
         handle: Arc<LoopHandle>,
         replica: Replica,
+        backend: BackendKind,
         names: Vec<String>,
         nodes: &[NodeSettings],
         config: ElectionConfig,
@@ -93,10 +95,12 @@ impl Election {
         // Changes that depend only on time are published within a quarter of the TTL.
         let tick = timing.ttl() / 4;
         let node_timeout = nodes.iter().map(|node| node.node_timeout).max().unwrap_or(timing.round_timeout());
-        let lock_config =
-            LockConfig { nodes: names, list: fingerprint(nodes.iter().map(|node| &node.url)).into(), timing };
+
+        let list = fingerprint(nodes.iter().map(|node| &node.url)).into();
+        let lock_config = LockConfig { backend, nodes: names, list, timing };
         let (lock_config, nodes) = handle.share(lock_config, nodes);
         let scripts = Scripts::with_list(&replica.lock, Arc::clone(&lock_config.list));
+
         let identity = replica.identity.clone();
         let log = Log::new(replica, Arc::clone(&lock_config), Arc::clone(&handle.repeated), explain);
         let core_config = CoreConfig { identity: identity.clone(), lock_config, guarded, app_grace, rank, seed };
@@ -116,6 +120,7 @@ impl Election {
             needs_notify: false,
             campaign_notify_at: None,
         });
+
         let requests = Requests::new(handle.requests.clone(), &driver.id);
         let description = Box::new(Description {
             identity,

@@ -114,6 +114,7 @@ impl<T: Clone> Link<T> {
     pub fn set_live(&mut self, now: Moment, lock: LockIndex, attempt: Option<AttemptId>) {
         self.live.resize(self.live.len().max(lock + 1), 0);
         self.live[lock] = attempt.unwrap_or(0);
+
         while let Some(over) = self.waiting.take_if(&Lane::Round(lock), |round| round.is_over(&self.live)) {
             self.reply(over, now, now, Outcome::Unsent);
         }
@@ -124,46 +125,64 @@ impl<T: Clone> Link<T> {
         while let Some(older) = self.waiting.take_if(&pending.lane, |older| pending.supersedes(older)) {
             self.reply(older, now, now, Outcome::Unsent);
         }
+
         if matches!(pending.lane, Lane::Release(_))
             && self.waiting.in_lane(&pending.lane).count() >= MAX_RELEASES
             && let Some(oldest) = self.waiting.take_if(&pending.lane, |_| true)
         {
             self.reply(oldest, now, now, Outcome::Failed(Kind::Timeout));
         }
-        match self.failure.filter(|_| !self.is_dialling && now < self.dialled_at + MIN_DIAL_PAUSE) {
-            Some(kind) if self.route(&pending).is_none() => self.reply(pending, now, now, Outcome::Failed(kind)),
-            _ => self.write_or_wait(now, pending),
+
+        // A request without a connection would dial again, so directly after a failure it gets the same error.
+        if let Some(kind) = self.failure
+            && !self.is_dialling
+            && now < self.dialled_at + MIN_DIAL_PAUSE
+            && self.route(&pending).is_none()
+        {
+            return self.reply(pending, now, now, Outcome::Failed(kind));
         }
+
+        self.write_or_wait(now, pending);
     }
 
     /// Handles a successful dial. Returns true if the connection merely replaces an idle connection to the same server.
     pub fn handle_connected(&mut self, now: Moment, id: ConnectionId, peer: Peer) -> bool {
-        let (node, Peer { run, replid, evicts, .. }) = (self.node, peer);
-        (self.is_dialling, self.failure) = (false, None);
+        self.is_dialling = false;
+        self.failure = None;
+
+        let node = self.node;
+        let Peer { run, replid, evicts, .. } = peer;
         let closed_idle = self.closed_idle.take();
         if closed_idle.is_some_and(|before| before != run) {
             // The idle connection ended because of a restart.
             self.report(NodeEvent::Down { node, kind: Kind::Connect });
         }
+
         self.report(match peer.unfit {
             Some(kind) => NodeEvent::Down { node, kind },
             None => NodeEvent::Up { node, run, replid, evicts },
         });
+
         // The server may never read the replaced connections again (rule 15).
         let releases: Vec<_> = self.connections.iter_mut().flat_map(|old| old.take_repeatable(now)).collect();
         self.connections.push(Connection::new(id, peer));
         for pending in releases.into_iter().chain(self.waiting.take_all()) {
             self.write_or_wait(now, pending);
         }
+
         closed_idle == Some(run)
     }
 
     /// Handles a failed dial, and fails the requests that waited for it.
     pub fn handle_dial_failed(&mut self, now: Moment, kind: Kind) {
-        (self.is_dialling, self.failure, self.closed_idle) = (false, Some(kind), None);
+        self.is_dialling = false;
+        self.failure = Some(kind);
+        self.closed_idle = None;
+
         for pending in self.waiting.take_all() {
             self.reply(pending, now, now, Outcome::Failed(kind));
         }
+
         self.report(NodeEvent::Down { node: self.node, kind });
     }
 
@@ -173,13 +192,17 @@ impl<T: Clone> Link<T> {
         if has(Bug::ToldRunIsBelieved) {
             is_same_server = true;
         }
+
         if !is_same_server {
             return self.close(now, id, Kind::Connect);
         }
+
         let Some(at) = self.position(id) else { return };
         let Some(Flight { pending, sent, is_awaited, .. }) = self.connections[at].pop(now) else { return };
         let lane = pending.lane.clone();
+
         match response {
+            // The request has timed out or was resent, and must not get a second reply.
             _ if !is_awaited => {}
             Response::Again(tag) => self.write(now, at, Pending { tag, ..pending }),
             Response::Done(Outcome::Failed(kind)) if needs_new_connection(kind) => {
@@ -188,9 +211,10 @@ impl<T: Clone> Link<T> {
             }
             Response::Done(outcome) => self.reply(pending, sent, now, outcome),
         }
+
         // Even an answer that came too late frees the lane for the next request of its lock.
-        let next = self.waiting.in_lane(&lane).next();
-        if let Some(at) = next.and_then(|(_, next)| self.route(next))
+        if let Some((_, next)) = self.waiting.in_lane(&lane).next()
+            && let Some(at) = self.route(next)
             && let Some(next) = self.waiting.take_if(&lane, |_| true)
         {
             self.write(now, at, next);
@@ -207,6 +231,7 @@ impl<T: Clone> Link<T> {
     /// Updates whether the server may evict keys, which can change while the connection stays open.
     pub fn handle_evicts(&mut self, now: Moment, id: ConnectionId, evicts: bool) {
         self.handle_heard(now, id);
+
         if self.current() == Some(id)
             && let Some(NodeEvent::Up { node, run, replid, evicts: before }) = self.last_event
             && evicts != before
@@ -222,6 +247,7 @@ impl<T: Clone> Link<T> {
         let Some(idle) = self.connections.pop_if(|current| may_be_idle && current.flights.is_empty()) else {
             return self.close(now, id, kind);
         };
+
         self.closed_idle = Some(idle.peer.run);
         self.actions.push_back(Action::Close(id));
         self.dial(now);
@@ -231,21 +257,28 @@ impl<T: Clone> Link<T> {
     pub fn handle_timeout(&mut self, now: Moment) {
         while let Some(pending) = self.waiting.take_expired(now) {
             // While reconnecting, fail a round with the original connection error instead of a timeout.
-            let kind = self.failure.filter(|_| !matches!(pending.lane, Lane::Release(_))).unwrap_or(Kind::Timeout);
+            let kind = match pending.lane {
+                Lane::Round(_) | Lane::Plain(_) => self.failure.unwrap_or(Kind::Timeout),
+                Lane::Release(_) => Kind::Timeout,
+            };
             self.reply(pending, now, now, Outcome::Failed(kind));
         }
+
         for at in 0..self.connections.len() {
             while let Some((pending, sent)) = self.connections[at].take_expired(now) {
                 self.reply(pending, sent, now, Outcome::Failed(Kind::Timeout));
             }
         }
+
         while let Some(id) = self.connections.iter().find(|old| old.is_finished(now)).map(|old| old.id) {
             self.close(now, id, Kind::Timeout);
         }
+
         if let Some(tag) = self.connections.last_mut().and_then(|current| current.find_silence(now)) {
             self.replace(now);
             self.actions.push_back(Action::Silent(NodeEvent::Down { node: self.node, kind: Kind::Timeout }, tag));
         }
+
         if self.redials_at().is_some_and(|at| at <= now) {
             self.dial(now);
         }
@@ -257,11 +290,13 @@ impl<T: Clone> Link<T> {
         if has(Bug::SilenceFailsAll) {
             return self.close(now, id, Kind::Timeout);
         }
+
         let replaced = self.connections.len() - 1;
         self.connections[replaced].retire(now + self.linger);
         if replaced == MAX_REPLACED {
             self.close(now, self.connections[0].id, Kind::Timeout);
         }
+
         self.failure = Some(Kind::Timeout);
         self.dial(now);
     }
@@ -271,13 +306,21 @@ impl<T: Clone> Link<T> {
         let Some(at) = self.position(id) else { return };
         let mut closed = self.connections.remove(at);
         self.actions.push_back(Action::Close(id));
+
         if kind == Kind::Connect {
-            closed.take_repeatable(now).into_iter().for_each(|release| self.write_or_wait(now, release));
+            // Only releases are resent, because they are idempotent (rule 16).
+            for release in closed.take_repeatable(now) {
+                self.write_or_wait(now, release);
+            }
         }
+
         for flight in closed.flights.into_iter().filter(|flight| flight.is_awaited) {
             self.reply(flight.pending, flight.sent, now, Outcome::Failed(kind));
         }
-        if closed.closes_at.is_none() {
+
+        // The end of a replaced connection says nothing about the node.
+        let was_current = closed.closes_at.is_none();
+        if was_current {
             self.failure = Some(kind);
             self.report(NodeEvent::Down { node: self.node, kind });
             if self.waiting.len() > 0 {
@@ -292,6 +335,7 @@ impl<T: Clone> Link<T> {
         if self.actions.is_empty() {
             self.actions.shrink_to(IDLE_CAPACITY);
         }
+
         self.actions.pop_front()
     }
 
@@ -337,16 +381,24 @@ impl<T: Clone> Link<T> {
     /// Returns the index of the connection that can take the request now (rule 15).
     fn route(&self, pending: &Pending<T>) -> Option<usize> {
         let current = self.current().map(|_| self.connections.len() - 1);
-        let is_release = pending.request.what.op() == Op::Release;
-        let behind_acquire =
-            || self.connections.iter().rposition(|old| is_release && old.has_unanswered_acquire(pending));
+
         // A plain lock has no token to invalidate, so only the order of requests protects it from a late acquire.
         let mut needs_order = pending.is_plain();
         if has(Bug::ReleaseOnReplaced) {
             needs_order = true;
         }
-        let at = if needs_order { behind_acquire().or(current) } else { current.or_else(behind_acquire) };
-        at.filter(|at| !self.connections[*at].is_busy(&pending.lane))
+
+        let at = if needs_order || current.is_none() { self.behind_acquire(pending).or(current)? } else { current? };
+        if self.connections[at].is_busy(&pending.lane) { None } else { Some(at) }
+    }
+
+    /// Returns the index of the replaced connection on which a release would follow its unanswered acquire.
+    fn behind_acquire(&self, pending: &Pending<T>) -> Option<usize> {
+        if pending.request.what.op() != Op::Release {
+            return None;
+        }
+
+        self.connections.iter().rposition(|old| old.has_unanswered_acquire(pending))
     }
 
     fn write_or_wait(&mut self, now: Moment, pending: Pending<T>) {
@@ -357,6 +409,7 @@ impl<T: Clone> Link<T> {
             }
             None => self.waiting.push(pending),
         }
+
         self.dial(now);
     }
 
@@ -365,9 +418,13 @@ impl<T: Clone> Link<T> {
         if pending.is_over(&self.live) {
             return self.reply(pending, now, now, Outcome::Unsent);
         }
-        if let Some(kind) = connection.peer.unfit.filter(|_| !pending.is_plain()) {
+
+        if let Some(kind) = connection.peer.unfit
+            && !pending.is_plain()
+        {
             return self.reply(pending, now, now, Outcome::Failed(kind));
         }
+
         self.actions.push_back(Action::Write(connection.id, pending.request.what.clone(), pending.tag.clone()));
         connection.push(now, pending);
     }
@@ -389,13 +446,18 @@ impl<T: Clone> Link<T> {
     /// Dials, unless there is a current connection or a dial is in progress.
     fn dial(&mut self, now: Moment) {
         if self.current().is_none() && !self.is_dialling {
-            (self.is_dialling, self.dialled_at) = (true, now);
+            self.is_dialling = true;
+            self.dialled_at = now;
             self.actions.push_back(Action::Dial);
         }
     }
 
     fn redials_at(&self) -> Option<Moment> {
-        self.redial.filter(|_| self.current().is_none() && !self.is_dialling).map(|pause| self.dialled_at + pause)
+        if self.current().is_some() || self.is_dialling {
+            return None;
+        }
+
+        self.redial.map(|pause| self.dialled_at + pause)
     }
 
     fn position(&self, id: ConnectionId) -> Option<usize> {

@@ -1,6 +1,9 @@
 //! Tracks one node across replies to detect restarts, clock steps and data loss. After any of these the node is
 //! *untrusted* for a while, and its replies do not count as votes (rule 9).
 
+mod clock_offset;
+
+use std::cmp::Ordering;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
@@ -10,6 +13,7 @@ use crate::mutant::{Bug, has};
 use crate::name::Owner;
 use crate::reply::{Answer, Kind, Reply, RunId, Token, Verdict};
 use crate::timing::Timing;
+pub(super) use clock_offset::ClockOffset;
 
 /// The minimum measuring time for a clock's rate. Over a shorter time, round-trip noise hides the drift.
 const RATE_AFTER: Duration = Duration::from_secs(30);
@@ -45,6 +49,7 @@ pub(super) struct NodeTracker {
     /// The time until which the node is untrusted because it lost a key with a long TTL, or its data was rolled back.
     data_loss_until: Option<Moment>,
     run: Option<Run>,
+    /// The arrival time of the last `lost` answer.
     lost: Option<Moment>,
 }
 
@@ -63,14 +68,19 @@ struct Run {
     id: RunId,
     /// The time at which this run was first seen, if it followed another run.
     changed_at: Option<Moment>,
-    /// The lower and upper bound of the node's TIME minus the local clock, in microseconds.
-    clock: (i64, i64),
-    /// The baseline for measuring the clock rate: the middle of those bounds when the run was first seen, or at the
-    /// last clock step.
-    first_clock: (Moment, i64),
+    clock: ClockOffset,
+    baseline: Baseline,
+    /// The time at which the last clock step was seen.
     stepped: Option<Moment>,
     latest: Reading,
     progress: Progress,
+}
+
+/// The start of the measurement of a clock's rate: the first answer of the run, or the last clock step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Baseline {
+    at: Moment,
+    offset_us: i64,
 }
 
 /// The clock reading from the answer to the most recently sent request.
@@ -98,15 +108,25 @@ impl Progress {
         // An aborted attempt does not change `over`, so only a leadership that has been extended counts. If tokens are
         // ahead of the clocks, a mere attempt can also have the token `over + 1`.
         let was_extended = answer.owner_token == Some(answer.over + 1) && answer.over < answer.time_us;
-        let left = answer.left.filter(|_| was_extended && answer.verdict == Verdict::Seen && !answer.quarantined);
-        let held_until = left.map(|left| reply.sent + timing.validity_of(left));
-        Self { token: answer.token, over: answer.over, held_until: held_until.unwrap_or_default() }
+        let is_held = was_extended && answer.verdict == Verdict::Seen && !answer.quarantined;
+        let held_until = match answer.left {
+            Some(left) if is_held => reply.sent + timing.validity_of(left),
+            _ => Moment::default(),
+        };
+
+        Self { token: answer.token, over: answer.over, held_until }
     }
 
     /// Merges two sets of marks. Their order does not matter.
     fn merge(self, other: Self) -> Self {
-        let (over, held_until) = (self.over, self.held_until).max((other.over, other.held_until));
-        Self { token: self.token.max(other.token), over, held_until }
+        // Only the key of the later leadership still has to exist.
+        let held_until = match self.over.cmp(&other.over) {
+            Ordering::Greater => self.held_until,
+            Ordering::Less => other.held_until,
+            Ordering::Equal => self.held_until.max(other.held_until),
+        };
+
+        Self { token: self.token.max(other.token), over: self.over.max(other.over), held_until }
     }
 
     /// Returns true if a later answer shows older data than these marks.
@@ -118,9 +138,11 @@ impl Progress {
         if has(Bug::EarlyEndCounts) {
             is_early = false;
         }
+
         if has(Bug::SmallerTokenCounts) {
             return is_early;
         }
+
         is_smaller || is_early
     }
 }
@@ -141,42 +163,74 @@ impl NodeTracker {
     /// than `step` apart.
     pub(super) fn note(&mut self, reply: &Reply, answer: &Answer, step: Duration) -> Observation {
         if self.run.as_ref().is_some_and(|run| reply.sent < run.latest.sent) {
-            return Observation::Older; // A more recent request has already been answered.
+            return Observation::Older;
         }
-        let (sent, received) = (signed(reply.sent.as_micros()), signed(reply.received.as_micros()));
-        let time = signed(answer.time_us);
-        let clock = (time - received, time - sent);
+
+        let clock = ClockOffset::of(reply, answer);
+        let baseline = Baseline { at: reply.received, offset_us: clock.middle() };
         let latest = Reading { time_us: answer.time_us, sent: reply.sent, received: reply.received };
-        match &mut self.run {
-            Some(run) if run.id == answer.run => {
-                run.latest = latest;
-                let step = i64::try_from(step.as_micros()).unwrap_or(i64::MAX);
-                let stepped = clock.0 - run.clock.1 > step || run.clock.0 - clock.1 > step;
-                let both = (run.clock.0.max(clock.0), run.clock.1.min(clock.1));
-                run.clock = if both.0 <= both.1 { both } else { clock };
-                if stepped {
-                    run.stepped = Some(reply.received);
-                    run.first_clock = (reply.received, middle(clock));
-                    return Observation::ClockStepped;
-                }
+
+        if let Some(run) = &mut self.run
+            && run.id == answer.run
+        {
+            let has_stepped = run.clock.gap_to(clock) > i64::try_from(step.as_micros()).unwrap_or(i64::MAX);
+
+            // Each reading narrows the bounds, until the clock has drifted or stepped out of them.
+            run.clock = run.clock.intersection(clock).unwrap_or(clock);
+            run.latest = latest;
+            if !has_stepped {
+                return Observation::Nothing;
             }
-            other => {
-                let follows_another = other.is_some();
-                *other = Some(Run {
-                    id: answer.run,
-                    changed_at: follows_another.then_some(reply.received),
-                    clock,
-                    first_clock: (reply.received, middle(clock)),
-                    stepped: None,
-                    latest,
-                    progress: Progress::default(),
-                });
-                if follows_another {
-                    return Observation::OtherRun;
-                }
-            }
+
+            run.stepped = Some(reply.received);
+            run.baseline = baseline;
+            return Observation::ClockStepped;
         }
-        Observation::Nothing
+
+        // The first run that this replica sees is not a change (rule 9).
+        let follows_another = self.run.is_some();
+        self.run = Some(Run {
+            id: answer.run,
+            changed_at: follows_another.then_some(reply.received),
+            clock,
+            baseline,
+            stepped: None,
+            latest,
+            progress: Progress::default(),
+        });
+        if follows_another { Observation::OtherRun } else { Observation::Nothing }
+    }
+
+    /// Updates the end of the quarantine that the node reports, and returns true if that quarantine is a new one.
+    pub(super) fn note_quarantine(
+        &mut self,
+        reply: &Reply,
+        answer: &Answer,
+        was_stepping: bool,
+        timing: &Timing,
+    ) -> bool {
+        if !answer.quarantined {
+            self.quarantined_until = None;
+            return false;
+        }
+
+        // With any other verdict, the time left may be that of a key.
+        let shows_time_left = matches!(answer.verdict, Verdict::Free | Verdict::Quarantined);
+        let left = if shows_time_left { answer.left } else { None };
+
+        // A quarantine that ends later than the known one is new, so the node has lost its data again. A clock that
+        // keeps stepping moves the end without any loss.
+        let earliest_end = reply.sent + left.unwrap_or_default();
+        let tolerance = timing.expiry_tolerance();
+        let is_known = self.quarantined_until.is_some_and(|until| was_stepping || earliest_end <= until + tolerance);
+
+        if let Some(left) = left {
+            self.quarantined_until = Some(reply.received + left);
+        } else if !is_known {
+            self.quarantined_until = Some(reply.received + timing.quarantine());
+        }
+
+        !is_known
     }
 
     /// Updates the high-water marks, and returns true if the node's data was rolled back. `answered` is the arrival
@@ -193,11 +247,13 @@ impl NodeTracker {
         if has(Bug::NoQuarantine) {
             rolled_back = false;
         }
+
         let shown = Progress::of(reply, answer, timing);
         run.progress = if rolled_back { shown } else { run.progress.merge(shown) };
         if rolled_back {
             self.distrust_until(reply.received + timing.quarantine());
         }
+
         rolled_back
     }
 
@@ -215,7 +271,8 @@ impl NodeTracker {
     /// it lost data. The first run ever seen of a node does not count as a restart.
     pub(super) fn untrusted_until(&self, quarantine: Duration) -> Option<Moment> {
         let run = self.run.as_ref()?;
-        self.changed_at().max(run.stepped).map(|since| since + quarantine).max(self.data_loss_until)
+        let last_restart_or_step = run.changed_at.max(run.stepped);
+        last_restart_or_step.map(|since| since + quarantine).max(self.data_loss_until)
     }
 
     /// Returns the time from which the node is neither in quarantine nor untrusted.
@@ -253,34 +310,36 @@ impl NodeTracker {
         self.run.as_ref().map(|run| run.id)
     }
 
-    /// Returns the node's TIME, extrapolated to `now` with the local clock, and the age of the reading.
-    pub(super) fn time(&self, now: Moment) -> Option<(u64, Duration)> {
-        let latest = self.run.as_ref()?.latest;
-        let age = now.since(latest.received);
-        Some((latest.time_us.saturating_add(micros(age)), age))
+    /// Returns true if both addresses lead to one server, or to one replication group.
+    pub(super) fn shares_data_with(&self, other: &Self) -> bool {
+        let is_same_run = self.run().is_some() && self.run() == other.run();
+        let is_same_group = self.replid.is_some() && self.replid == other.replid;
+        is_same_run || is_same_group
     }
 
-    /// Returns the node's TIME minus the local clock, and the uncertainty of that offset, in microseconds.
-    pub(super) fn clock(&self) -> Option<(i64, i64)> {
-        let clock = self.run.as_ref()?.clock;
-        Some((middle(clock), (clock.1 - clock.0) / 2))
+    /// Returns the node's TIME, extrapolated to `now` with the local clock, unless the reading is older than `max_age`.
+    pub(super) fn time_us(&self, now: Moment, max_age: Duration) -> Option<u64> {
+        let latest = self.run.as_ref()?.latest;
+        let age = now.since(latest.received);
+        (age <= max_age).then(|| latest.time_us.saturating_add(micros(age)))
+    }
+
+    /// Returns the node's TIME minus the local clock.
+    pub(super) fn clock(&self) -> Option<ClockOffset> {
+        self.run.as_ref().map(|run| run.clock)
     }
 
     /// Returns the drift of the node's clock against the local clock, in parts per million. Positive means faster.
     pub(super) fn clock_rate_ppm(&self) -> Option<i64> {
         let run = self.run.as_ref()?;
-        let (at, first) = run.first_clock;
-        let over = run.latest.received.since(at);
-        if over < RATE_AFTER {
+        let elapsed = run.latest.received.since(run.baseline.at);
+        if elapsed < RATE_AFTER {
             return None;
         }
-        let drift = middle(run.clock) - first;
-        Some(drift.saturating_mul(1_000_000) / signed(micros(over)).max(1))
-    }
-}
 
-const fn middle((low, high): (i64, i64)) -> i64 {
-    (low + high) / 2
+        let drift = run.clock.middle() - run.baseline.offset_us;
+        Some(drift.saturating_mul(1_000_000) / signed(micros(elapsed)).max(1))
+    }
 }
 
 /// Returns the lower median, or `None` if there are no values.

@@ -9,10 +9,14 @@
 //! | `standby` | lock checks, sleep and back-off (17, 20) |
 //! | `priority_delay` | the order in which replicas campaign for a free lock (20) |
 //! | `attempt` | acquire, token choice, split votes, abort (8, 11, 14, 18, 19) |
-//! | `leading` | extend, step down, release (10, 12, 13, 27) |
+//! | `leading` | the start, the timers and the end of a leadership (12, 27) |
+//! | `extend` | rounds of extends, and the deadline that follows from their replies (10, 12, 13) |
+//! | `step_down` | step-down, resignation and handover (12, 27) |
+//! | `release` | the release of a leadership or an attempt (13, 14) |
 //! | `recovery` | recovery of the lock from a dead process of this replica (25) |
 //! | `health` | app health as a condition of leadership (28) |
 //! | `replies` | node tracking, and the test whether a reply counts as a vote (9) |
+//! | `node_errors` | the errors that cost a node its vote, alone or in comparison with the others (9, 10) |
 //! | `phase` | the data and timers of each phase |
 //! | `state` | the data that outlives a phase |
 //! | `jitter` | random delays against a thundering herd (20) |
@@ -25,7 +29,11 @@ mod recovery;
 mod health;
 mod jitter;
 mod replies;
+mod node_errors;
 mod leading;
+mod extend;
+mod step_down;
+mod release;
 mod phase;
 mod standby;
 mod state;
@@ -150,12 +158,15 @@ impl Core {
         if let Some(fingerprint) = &self.recovery.fingerprint {
             nonce[..fingerprint.len()].copy_from_slice(fingerprint);
         }
+
         self.sequences.nonce = Some(nonce);
     }
 
     /// Handles a node's reply.
     pub fn handle_reply(&mut self, now: Moment, reply: Reply) {
         self.expire(now);
+
+        // Every reply says something about its node, even if its round or attempt is over.
         self.nodes[reply.node].pending_check.take_if(|round| round.get() == reply.round);
         match &reply.outcome {
             Outcome::Answer(answer) => self.record_answer(&reply, answer),
@@ -164,10 +175,13 @@ impl Core {
             Outcome::Survey { subscribers, list } => self.survey(*subscribers, list.as_deref()),
             Outcome::Plain { .. } | Outcome::Unsent => {}
         }
+
         self.handle_release_reply(now, &reply);
         if let Outcome::Answer(answer) = &reply.outcome {
             self.check_superseded(now, &reply, answer);
         }
+
+        // A reply is a vote only for the lock check or the attempt that sent the request (rule 8).
         match &mut self.phase {
             Phase::Checking(check) if reply.attempt == NO_ATTEMPT && reply.round == check.round => {
                 self.handle_check(now, &reply)
@@ -176,31 +190,16 @@ impl Core {
             Phase::Leading(leading) if reply.attempt == leading.attempt => self.handle_extend(now, &reply),
             Phase::Waiting { .. } | Phase::Checking(_) | Phase::Acquiring(_) | Phase::Leading(_) | Phase::Stopping => {}
         }
+
         self.advance(now);
     }
 
     /// Handles a change in a node's connection or watch.
     pub fn handle_node(&mut self, now: Moment, event: &NodeEvent) {
         self.expire(now);
+
         match *event {
-            NodeEvent::Up { node, run: _, replid, evicts } => {
-                self.nodes[node].replid = NonZeroU64::new(replid);
-                if evicts && !self.nodes[node].evicts {
-                    self.report(Event::Evicts { node });
-                }
-                self.nodes[node].evicts = evicts;
-                // A connection that the last lock check opened must not start the next one, or a node that closes
-                // every connection would cause a busy loop. Neither must one that replaces an idle connection, because
-                // the check would race with the idle timeouts of the other nodes.
-                if let Phase::Waiting { check_at } = self.phase
-                    && self.nodes[node].failed.is_some()
-                    && self.nodes[node].pending_check.is_none()
-                    && !self.could_quorum_vote()
-                {
-                    let soon = (now + self.crowd_jitter()).max(self.standby.back_off_until);
-                    self.phase = Phase::Waiting { check_at: check_at.min(soon) };
-                }
-            }
+            NodeEvent::Up { node, run: _, replid, evicts } => self.handle_node_up(now, node, replid, evicts),
             NodeEvent::Changed { .. } => match &mut self.phase {
                 Phase::Leading(leading) => leading.next_extend = now,
                 // The watch answers this lock check, so it needs neither jitter nor a back-off.
@@ -209,45 +208,76 @@ impl Core {
             },
             NodeEvent::Down { node, kind } => self.set_silent(node, kind),
         }
+
         self.advance(now);
+    }
+
+    /// Records a new connection, and ends a standby's sleep if the node may complete a quorum (rule 20).
+    fn handle_node_up(&mut self, now: Moment, node: NodeIndex, replid: u64, evicts: bool) {
+        self.nodes[node].replid = NonZeroU64::new(replid);
+        if evicts && !self.nodes[node].evicts {
+            self.report(Event::Evicts { node });
+        }
+        self.nodes[node].evicts = evicts;
+
+        // A connection that the last lock check opened must not start the next one, or a node that closes every
+        // connection would cause a busy loop. Neither must one that replaces an idle connection, because the check
+        // would race with the idle timeouts of the other nodes.
+        if let Phase::Waiting { check_at } = self.phase
+            && self.nodes[node].failed.is_some()
+            && self.nodes[node].pending_check.is_none()
+            && !self.could_quorum_vote()
+        {
+            let soon = (now + self.crowd_jitter()).max(self.standby.back_off_until);
+            self.phase = Phase::Waiting { check_at: check_at.min(soon) };
+        }
     }
 
     /// Handles a release notification from the lock's channel. A sleeping standby soon checks or acquires the lock;
     /// during a round, the lock check follows that round.
     pub fn handle_wake(&mut self, now: Moment) {
         self.expire(now);
+
         self.standby.woken = true;
         // During a cooldown, the notification may be for this replica's own release.
         if self.cooldown_at(now).is_none() {
             self.eligibility.app.note_taken();
         }
+
         self.eligibility.priority_delay.note_release(now);
+
         // Keep the holder, so that no change is reported if the next lock check finds it again.
-        if let Some(holder) = self.lock.holder.as_mut().filter(|holder| now < holder.until) {
+        if let Some(holder) = self.lock.holder.as_mut()
+            && now < holder.until
+        {
             holder.until = now;
             // If the key has shown no sign of a leader for a long time, its release does not end a leadership.
             if self.lock.last_led.is_none_or(|last| now.since(last) < self.quarantine() * 2) {
                 self.lock.last_led = Some(now);
             }
         }
+
         if let Phase::Waiting { check_at } = self.phase {
             self.standby.woken = false;
             if self.may_skip_check(now) {
                 self.note_holder(now, None);
                 return self.start_attempt(now);
             }
+
             // Every node announces the release. Drawing a new delay for each notification would bunch the standbys
             // together.
             if check_at > now + Jitter::crowd_spread(self.crowd(), self.timing()) {
                 self.phase = Phase::Waiting { check_at: check_at.min(now + self.delay_after_release(now)) };
             }
         }
+
         self.advance(now);
     }
 
     /// Handles a request from the rest of the process.
     pub fn handle_request(&mut self, now: Moment, request: &Request) {
         self.expire(now);
+
         match request {
             Request::WorkStopped(token) => self.handle_work_stopped(now, *token),
             Request::WorkSurvives(token) => self.eligibility.work_survives |= self.eligibility.work == Some(*token),
@@ -280,7 +310,9 @@ impl Core {
             }
             Request::Check => {
                 // Lock recovery has its own timer, which leaves its release time to reach the nodes.
-                if let (Phase::Waiting { check_at }, None) = (&mut self.phase, self.recovery.recovered_owner()) {
+                if let Phase::Waiting { check_at } = &mut self.phase
+                    && self.recovery.recovered_owner().is_none()
+                {
                     *check_at = (*check_at).min(now.max(self.standby.back_off_until));
                 }
             }
@@ -288,6 +320,7 @@ impl Core {
             Request::Shutdown => {
                 self.eligibility.shutdown = true;
                 self.cancel_attempt(now);
+
                 match self.phase {
                     Phase::Leading(_) => self.step_down(now, StepDown::Shutdown),
                     Phase::Waiting { .. } | Phase::Checking(_) | Phase::Acquiring(_) | Phase::Stopping => {
@@ -296,6 +329,7 @@ impl Core {
                 }
             }
         }
+
         self.advance(now);
     }
 
@@ -315,6 +349,7 @@ impl Core {
             Phase::Leading(leading) => Some(leading.next_step(self.timing())),
             Phase::Stopping => None,
         };
+
         let release = self.releasing.as_ref().map(|release| release.times_out_at(self.timing()));
         phase.into_iter().chain(release).min()
     }
@@ -327,6 +362,7 @@ impl Core {
             // Free the queue's memory, because the next round may not start for a long time.
             self.actions = VecDeque::new();
         }
+
         action
     }
 
@@ -353,21 +389,27 @@ impl Core {
         if self.standby.has_decided {
             return None;
         }
-        let misconfigured: Vec<_> = (0..self.nodes.len())
-            .filter_map(|node| self.error(node).filter(|kind| kind.is_final()).map(|kind| (node, kind)))
-            .collect();
-        let known =
-            |node: NodeIndex| self.nodes[node].answered().is_some() || misconfigured.iter().any(|(at, _)| *at == node);
-        if !(0..self.nodes.len()).all(known) {
-            return None;
+
+        let mut misconfigured = Vec::new();
+        for (node, tracker) in self.nodes.iter().enumerate() {
+            if let Some(kind) = self.error(node)
+                && kind.is_final()
+            {
+                misconfigured.push((node, kind));
+            } else if tracker.answered().is_none() {
+                return None;
+            }
         }
-        (self.nodes.len() - misconfigured.len() < self.config.quorum).then_some(misconfigured)
+
+        let usable = self.nodes.len() - misconfigured.len();
+        (usable < self.config.quorum).then_some(misconfigured)
     }
 
     /// Runs every step that is due at `now`.
     fn advance(&mut self, now: Moment) {
         self.advance_release(now);
-        self.recovery.recovered_owner.take_if(|recovered| recovered.1 <= now);
+        self.recovery.recovered_owner.take_if(|recovered| recovered.until <= now);
+
         match self.phase {
             Phase::Waiting { check_at } if check_at <= now => self.start_check(now),
             Phase::Checking(_) => self.decide_check(now),
@@ -425,6 +467,7 @@ impl Core {
         if self.cooldown_at(now).is_some() {
             return Jitter::max_spread(self.timing());
         }
+
         self.sequences.jitter.after_release(self.crowd(), self.config.timing())
     }
 
@@ -439,7 +482,7 @@ impl Core {
     }
 
     fn is_on_lease(&self) -> bool {
-        BackendKind::of(self.config.lock_config.nodes.iter().map(String::as_str)) == BackendKind::Lease
+        self.config.lock_config.backend == BackendKind::Lease
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use super::pending::{Holder, Lane, Pending};
+use super::pending::{Holder, Lane, LockIndex, Pending};
 use crate::moment::Moment;
 use crate::reply::{Kind, Op, RunId};
 
@@ -46,10 +46,17 @@ pub(super) struct Connection<T> {
     deadlines: BTreeSet<(Moment, usize)>,
     /// The earliest time at which each timed-out flight proves that the connection is silent.
     silences: BTreeSet<(Moment, usize)>,
-    /// Two flags per lock: a round is in flight, and a release is in flight.
-    busy: Vec<[bool; 2]>,
+    /// The busy lanes of each election, by the index of its lock.
+    busy: Vec<Busy>,
     /// The unanswered acquires, tracked only after the connection is replaced.
     acquires: BTreeSet<Holder>,
+}
+
+/// The lanes of one election that have a request in flight.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+struct Busy {
+    round: bool,
+    release: bool,
 }
 
 /// A request that was written and has no answer yet.
@@ -89,18 +96,27 @@ impl<T: Clone> Connection<T> {
         let flight = self.flights.pop_front()?;
         self.note_in_flight(&flight.pending, false);
         self.deadlines.remove(&(flight.pending.deadline, self.first));
-        (self.first, self.last_received) = (self.first + 1, now);
+        self.first += 1;
+        self.last_received = now;
+
         if self.flights.is_empty() {
             // Reset an idle connection, so that the model checker recognises equivalent states as equal.
-            (self.first, self.last_received) = (0, Moment::default());
+            self.first = 0;
+            self.last_received = Moment::default();
             self.silences.clear();
             self.flights.shrink_to(IDLE_CAPACITY);
         }
+
         Some(flight)
     }
 
     pub(super) fn is_busy(&self, lane: &Lane) -> bool {
-        busy_index(lane).is_some_and(|(lock, lane)| self.busy.get(lock).is_some_and(|busy| busy[lane]))
+        match *lane {
+            Lane::Round(lock) => self.busy.get(lock).is_some_and(|busy| busy.round),
+            Lane::Release(lock) => self.busy.get(lock).is_some_and(|busy| busy.release),
+            // A plain lock may have any number of requests in flight.
+            Lane::Plain(_) => false,
+        }
     }
 
     /// Returns true if this connection was replaced and has not answered the acquire that `release` cleans up.
@@ -123,6 +139,7 @@ impl<T: Clone> Connection<T> {
         if self.closes_at.is_none() {
             self.silences.insert((now, serial));
         }
+
         Some((flight.pending.clone(), flight.sent))
     }
 
@@ -136,6 +153,7 @@ impl<T: Clone> Connection<T> {
                 taken.push(Pending { may_repeat: false, ..pending.clone() });
             }
         }
+
         taken
     }
 
@@ -152,6 +170,7 @@ impl<T: Clone> Connection<T> {
             }
             self.silences.insert((silent_at, serial));
         }
+
         None
     }
 
@@ -164,11 +183,20 @@ impl<T: Clone> Connection<T> {
         first.map(|(at, _)| *at).or(self.closes_at)
     }
 
-    fn note_in_flight(&mut self, pending: &Pending<T>, is_in_flight: bool) {
-        if let Some((lock, lane)) = busy_index(&pending.lane) {
-            self.busy.resize(self.busy.len().max(lock + 1), [false; 2]);
-            self.busy[lock][lane] = is_in_flight;
+    fn busy_mut(&mut self, lock: LockIndex) -> &mut Busy {
+        if self.busy.len() <= lock {
+            self.busy.resize(lock + 1, Busy::default());
         }
+        &mut self.busy[lock]
+    }
+
+    fn note_in_flight(&mut self, pending: &Pending<T>, is_in_flight: bool) {
+        match pending.lane {
+            Lane::Round(lock) => self.busy_mut(lock).round = is_in_flight,
+            Lane::Release(lock) => self.busy_mut(lock).release = is_in_flight,
+            Lane::Plain(_) => {}
+        }
+
         if self.closes_at.is_some()
             && pending.request.what.op() == Op::Acquire
             && let Some(holder) = pending.holder()
@@ -179,15 +207,6 @@ impl<T: Clone> Connection<T> {
                 self.acquires.remove(&holder)
             };
         }
-    }
-}
-
-/// Returns a lane's indices in `busy`. Plain locks have none, because they may have any number of requests in flight.
-const fn busy_index(lane: &Lane) -> Option<(usize, usize)> {
-    match lane {
-        Lane::Round(lock) => Some((*lock, 0)),
-        Lane::Release(lock) => Some((*lock, 1)),
-        Lane::Plain(_) => None,
     }
 }
 

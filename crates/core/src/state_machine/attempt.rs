@@ -70,8 +70,7 @@ impl Core {
     /// TTL.
     pub(super) fn nodes_time(&self, now: Moment) -> Option<u64> {
         let ttl = self.timing().ttl();
-        let times: Vec<u64> =
-            self.servers().filter_map(|node| node.time(now)).filter(|(_, age)| *age <= ttl).map(|(us, _)| us).collect();
+        let times: Vec<u64> = self.servers().filter_map(|node| node.time_us(now, ttl)).collect();
         if times.len() >= self.config.quorum { lower_median(times) } else { None }
     }
 

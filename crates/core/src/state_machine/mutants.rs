@@ -1,7 +1,5 @@
 //! Mutants that need more than a few lines. They are kept here so that they do not obscure the rules that they break.
 
-use std::time::Duration;
-
 use super::Core;
 use super::phase::Phase;
 use crate::leadership::Vote;
@@ -25,9 +23,8 @@ impl Core {
 
     /// Returns the upper median of the nodes' fresh clock readings, where rule 18 requires the lower median.
     pub(super) fn upper_median_time(&self, now: Moment) -> Option<u64> {
-        let is_fresh = |(_, age): &(u64, Duration)| *age <= self.timing().node_timeout() / 2;
-        let times = self.nodes.iter().filter_map(|node| node.time(now)).filter(is_fresh);
-        let mut times: Vec<u64> = times.map(|(us, _)| us).collect();
+        let max_age = self.timing().node_timeout() / 2;
+        let mut times: Vec<u64> = self.nodes.iter().filter_map(|node| node.time_us(now, max_age)).collect();
         times.sort_unstable();
         times.get(times.len() / 2).copied()
     }

@@ -256,6 +256,16 @@ impl Leading {
         }
     }
 
+    /// Returns the reason of the step-down in progress, if there is one.
+    pub(super) fn step_down_reason(&self) -> Option<StepDown> {
+        self.stopping.as_ref().map(|stopping| stopping.reason)
+    }
+
+    /// Returns true if `node`'s grant is still valid.
+    pub(super) fn holds(&self, node: NodeIndex, now: Moment) -> bool {
+        self.validities.until(node).is_some_and(|until| now < until)
+    }
+
     pub(super) fn is_extending(&self) -> bool {
         self.stopping.as_ref().is_none_or(|stopping| stopping.extends_until.is_some())
     }

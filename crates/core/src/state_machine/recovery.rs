@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::Core;
 use super::phase::{MIN_SLEEP, Phase};
-use super::state::{DeadHolder, NO_ATTEMPT};
+use super::state::{DeadHolder, NO_ATTEMPT, RecoveredOwner};
 use crate::event::{Event, FormerOutcome};
 use crate::moment::{Moment, micros};
 use crate::mutant::{Bug, has};
@@ -94,7 +94,7 @@ impl Core {
             owner = dead.clone();
         }
         let mut within = self.timing().ttl();
-        self.recovery.recovered_owner = Some(Box::new((owner.clone(), now + within)));
+        self.recovery.recovered_owner = Some(Box::new(RecoveredOwner { owner: owner.clone(), until: now + within }));
         if has(Bug::RecoveryReservesShortly) {
             within = self.timing().handover_reservation();
         }

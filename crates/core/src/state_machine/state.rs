@@ -43,7 +43,7 @@ pub(super) struct LockState {
     /// The last time at which any replica, including this one, was known to lead.
     pub(super) last_led: Option<Moment>,
     /// This replica's last leadership, until a quorum has confirmed its release.
-    pub(super) unreleased: Option<Box<(AttemptId, Claim)>>,
+    pub(super) unreleased: Option<Box<Unreleased>>,
     /// The reason for this replica's last step-down.
     pub(super) last_step_down: Option<StepDown>,
     /// True if the holder uses a different node list.
@@ -54,6 +54,13 @@ pub(super) struct LockState {
     pub(super) contenders: u8,
     /// The longest quarantine that was reported.
     pub(super) reported_quarantine: Duration,
+}
+
+/// A leadership that has ended, and whose keys may still exist.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Unreleased {
+    pub(super) attempt: AttemptId,
+    pub(super) claim: Claim,
 }
 
 /// The conditions that can keep this replica from campaigning.
@@ -214,9 +221,15 @@ pub(super) struct Recovery {
     /// Cleared by the first attempt, because from then on an owner value with this fingerprint may be this process's
     /// own.
     pub(super) dead_holder: Option<DeadHolder>,
-    /// The owner value that the lock was moved to, and the time until which the app may rely on the dead process's
-    /// promise.
-    pub(super) recovered_owner: Option<Box<(Owner, Moment)>>,
+    pub(super) recovered_owner: Option<Box<RecoveredOwner>>,
+}
+
+/// The owner value that a dead process's lock was moved to.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct RecoveredOwner {
+    pub(super) owner: Owner,
+    /// The time until which the app may rely on the dead process's promise.
+    pub(super) until: Moment,
 }
 
 /// The attempt ID of requests that belong to no attempt: lock checks, surveys, and releases of an earlier leadership.
@@ -225,6 +238,6 @@ pub(super) const NO_ATTEMPT: AttemptId = 0;
 impl Recovery {
     /// Returns the owner value for which the lock is reserved.
     pub(super) fn recovered_owner(&self) -> Option<&Owner> {
-        self.recovered_owner.as_deref().map(|(owner, _)| owner)
+        self.recovered_owner.as_deref().map(|recovered| &recovered.owner)
     }
 }

@@ -48,6 +48,7 @@ impl Harness {
         let setting = CoreConfig {
             identity: Identity::parse("me").unwrap(),
             lock_config: Arc::new(LockConfig {
+                backend: BackendKind::Redis,
                 nodes: (0..nodes).map(|node| format!("n{node}:1")).collect(),
                 list: "a,b,c".into(),
                 timing: Timing::new(config).unwrap(),
@@ -1048,16 +1049,16 @@ fn rule_20_few_standbys_check_at_once_however_many_nodes_announce_the_release() 
 
 #[test]
 fn rule_20_on_a_lease_each_lost_attempt_widens_the_jitter_until_the_replica_wins() {
-    for (node, estimates) in [("lease a/b", [4, 16, 64, 100, 100]), ("n0:1", [0; 5])] {
+    for (backend, estimates) in [(BackendKind::Lease, [4, 16, 64, 100, 100]), (BackendKind::Redis, [0; 5])] {
         let mut harness = Harness::with(1, false, &TimingConfig::with_ttl(ms(1000)));
-        Arc::make_mut(&mut harness.core.config.lock_config).nodes = vec![node.to_owned()];
+        Arc::make_mut(&mut harness.core.config.lock_config).backend = backend;
         for estimate in estimates {
             harness.all(Verdict::Free);
             harness.responds(0, Verdict::Held, held_by_rival(100));
-            assert_eq!(harness.core.crowd(), estimate, "{node}");
+            assert_eq!(harness.core.crowd(), estimate, "{backend:?}");
             harness.sleep_until_check();
         }
-        assert_eq!(harness.lead().core.crowd(), 0, "{node}");
+        assert_eq!(harness.lead().core.crowd(), 0, "{backend:?}");
     }
 }
 

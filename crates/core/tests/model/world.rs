@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::event::{Event, StepDown};
 use redleader_core::link::{self, ConnectionId, Link, Peer, Pending, Response};
 use redleader_core::moment::Moment;
@@ -143,6 +144,7 @@ impl Case {
             Arc::new(node)
         };
         let lock_config = Arc::new(LockConfig {
+            backend: BackendKind::Redis,
             nodes: (0..NODES).map(|node| node.to_string()).collect(),
             list: LIST.into(),
             timing: self.timing.clone(),

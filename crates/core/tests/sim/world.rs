@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::link::Link;
 use redleader_core::moment::Moment;
 use redleader_core::name::{Identity, Owner};
@@ -417,6 +418,7 @@ impl World {
         let core_config = CoreConfig {
             identity: identity(if self.profile.has_shared_identity && slot == 1 { 0 } else { slot }),
             lock_config: Arc::new(LockConfig {
+                backend: BackendKind::Redis,
                 nodes: list.iter().map(|server| format!("s{server}:1")).collect(),
                 list: list_text.as_str().into(),
                 timing: timing.clone(),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::cas::{self, Call, CallId, CasBackend, Stored};
 use redleader_core::event::Event;
 use redleader_core::leadership::Belief;
@@ -41,8 +42,12 @@ pub fn identity(slot: usize) -> Identity {
 
 impl Replica {
     pub fn new(slot: usize, timing: &Timing, dead_holder: DeadHolder, now: Moment, seed: u64) -> Self {
-        let lock_config =
-            Arc::new(LockConfig { nodes: vec!["lease a/b".into()], list: "".into(), timing: timing.clone() });
+        let lock_config = Arc::new(LockConfig {
+            backend: BackendKind::Lease,
+            nodes: vec!["lease a/b".into()],
+            list: "".into(),
+            timing: timing.clone(),
+        });
         let config =
             CoreConfig { identity: identity(slot), lock_config, guarded: false, app_grace: None, rank: 0, seed };
         let mut core = Core::new(config, now);
