@@ -31,8 +31,9 @@ use crate::random;
 pub use error::ElectionError;
 use observer::Observer;
 use redleader_core::event::Event;
+use redleader_core::leadership::Belief;
 use redleader_core::mutant::{Bug, has};
-use redleader_core::reply::{AttemptId, Kind, NodeEvent, Op, Outcome, Reply};
+use redleader_core::reply::{AttemptId, Kind, NodeEvent, NodeIndex, NodeRequest, Op, Outcome, Reply};
 use redleader_core::request::Request;
 use redleader_core::{Action, Core};
 use requests::ElectionId;
@@ -80,7 +81,54 @@ enum Next {
     End(Result<(), ElectionError>),
 }
 
+/// The core's pending actions, and the state to which they belong. They are taken under the readers' mutex, and
+/// performed after it is unlocked.
+struct Output {
+    node_requests: Vec<(NodeIndex, NodeRequest)>,
+    events: Vec<Event>,
+    live: Option<AttemptId>,
+    belief: Option<Belief>,
+}
+
+impl Output {
+    fn take_from(core: &mut Core) -> Self {
+        let mut node_requests = Vec::new();
+        let mut events = Vec::new();
+        while let Some(action) = core.poll_action() {
+            match action {
+                Action::Ask(node, request) => node_requests.push((node, request)),
+                Action::Report(event) => events.push(event),
+            }
+        }
+
+        Self { node_requests, events, live: core.live_attempt(), belief: core.belief() }
+    }
+}
+
+/// The state of the core after its actions have been performed.
+enum Status {
+    Running {
+        due: Option<Moment>,
+    },
+    Finished,
+    /// These nodes are misconfigured, and the others are no quorum.
+    Refused(Vec<(NodeIndex, Kind)>),
+}
+
+impl Status {
+    fn of(core: &Core) -> Self {
+        if core.is_finished() {
+            Self::Finished
+        } else if let Some(unusable) = core.refused() {
+            Self::Refused(unusable)
+        } else {
+            Self::Running { due: core.poll_timeout() }
+        }
+    }
+}
+
 impl Driver {
+    /// Passes one input and the current time to the core.
     fn change(&mut self, act: impl FnOnce(&mut Core, Moment)) {
         // The clock is read under the readers' mutex. With an earlier time, the core could extend a leadership that a
         // reader has meanwhile seen end (rule 12).
@@ -90,20 +138,28 @@ impl Driver {
 
     fn handle_reply(&mut self, reply: Reply, detail: ErrorDetail) {
         self.unanswered -= 1;
+
+        // A request that was never written, or whose connection broke, says nothing about the node's latency.
+        let was_written = reply.sent < reply.received;
         let is_lost = matches!(reply.outcome, Outcome::Failed(Kind::Connect));
-        if reply.sent < reply.received && !is_lost {
+        if was_written && !is_lost {
             self.observer.node_answered(reply.node, reply.op, reply.received.since(reply.sent));
         }
+
         if let Outcome::Failed(kind) = reply.outcome {
             self.observer.node_failed(reply.node, kind);
-            detail.iter().for_each(|failure| self.publisher.note_error(&failure.text, reply.received));
+            if let Some(failure) = &detail {
+                self.publisher.note_error(&failure.text, reply.received);
+            }
             self.log.note_error_detail(reply.node, detail);
         }
+
         if reply.op != Op::Extend
             && let Outcome::Answer(answer) = &reply.outcome
         {
             self.publisher.note_answer(answer, reply.received);
         }
+
         self.change(|core, now| core.handle_reply(now, reply));
     }
 
@@ -111,6 +167,7 @@ impl Driver {
         if let NodeEvent::Down { node, .. } = event {
             self.log.note_error_detail(*node, detail);
         }
+
         self.change(|core, now| core.handle_node(now, event));
     }
 
@@ -125,6 +182,7 @@ impl Driver {
         if has(Bug::PanicOnDrain) {
             assert!(*request != Request::Drain, "mutant: a panic in an election");
         }
+
         self.change(|core, now| core.handle_request(now, request));
         self.needs_notify = true;
     }
@@ -132,6 +190,7 @@ impl Driver {
     fn handle_timeout(&mut self, due: Moment) {
         let now = clock::now();
         self.observer.loop_late(now.since(due));
+
         // Often only the tick is due.
         if self.publisher.with_view(|core| core.poll_timeout()).is_some_and(|at| at <= now) {
             self.change(Core::handle_timeout);
@@ -141,36 +200,64 @@ impl Driver {
     /// Returns true if readers should be notified after this step: for each event and at the end of a round, but not
     /// for each reply.
     fn take_needs_notify(&mut self) -> bool {
-        let is_settled = std::mem::take(&mut self.has_changed) && self.unanswered == 0;
-        std::mem::take(&mut self.needs_notify) || is_settled
+        let is_round_over = self.has_changed && self.unanswered == 0;
+        let needs_notify = self.needs_notify || is_round_over;
+
+        self.has_changed = false;
+        self.needs_notify = false;
+        needs_notify
     }
 
     /// Performs the core's actions and passes on the work's requests, until there are none left.
     fn settle(&mut self, client: &Mutex<Client>, id: LockId) -> Next {
         let now = clock::now();
         self.publisher.tick(now);
+
         loop {
             if let Err(error) = self.perform_actions(client, id, now) {
                 return Next::End(Err(error));
             }
-            let Some(guarded) = &self.work else { break };
-            let (belief, work) = self.publisher.with_view(|core| (core.belief(), core.work()));
-            let leading = belief.filter(|belief| belief.over(now).is_none()).map(|belief| belief.token);
-            let Some(request) = guarded.request(leading, work) else { break };
+            let Some(request) = self.request_of_work(now) else { break };
             self.handle_request(&request);
         }
         self.log.settled(now);
-        let (is_finished, refused, due) =
-            self.publisher.with_view(|core| (core.is_finished(), core.refused(), core.poll_timeout()));
-        if is_finished {
-            return Next::End(Ok(()));
+
+        match self.publisher.with_view(|core| Status::of(core)) {
+            Status::Running { due } => Next::Wake(self.schedule_step(now, due)),
+            Status::Finished => Next::End(Ok(())),
+            Status::Refused(unusable) => Next::End(Err(ElectionError::Refused(self.log.refused(&unusable)))),
         }
-        if let Some(unusable) = refused {
-            return Next::End(Err(ElectionError::Refused(self.log.refused(&unusable))));
+    }
+
+    /// Shows the state of the leadership to the work, and returns its next request, if any.
+    fn request_of_work(&self, now: Moment) -> Option<Request> {
+        let work = self.work.as_ref()?;
+
+        // Only this thread changes either value, so they need not be read together.
+        let belief = self.publisher.with_view(|core| core.belief());
+        let unstopped = self.publisher.with_view(|core| core.work());
+
+        let leading = belief.filter(|belief| belief.over(now).is_none()).map(|belief| belief.token);
+        work.request(leading, unstopped)
+    }
+
+    /// Returns the time of the next step, given the core's timeout. Runs the timer of a long campaign if it is due.
+    fn schedule_step(&mut self, now: Moment, due: Option<Moment>) -> Moment {
+        let mut step_at = now + self.tick;
+        if let Some(due) = due {
+            step_at = step_at.min(due);
         }
-        self.needs_notify |= self.campaign_notify_at.take_if(|at| *at <= now).is_some();
-        let idle = now + self.tick;
-        Next::Wake([due, self.campaign_notify_at].into_iter().flatten().fold(idle, Moment::min))
+
+        match self.campaign_notify_at {
+            Some(at) if at <= now => {
+                self.campaign_notify_at = None;
+                self.needs_notify = true;
+            }
+            Some(at) => step_at = step_at.min(at),
+            None => {}
+        }
+
+        step_at
     }
 
     /// Performs the core's pending actions. Readers can already see the new state, so the leadership ends before the
@@ -180,44 +267,56 @@ impl Driver {
             let nonce = random::bytes()?;
             self.publisher.with_view(|core| core.supply(nonce));
         }
-        let mut events = Vec::new();
-        let mut node_requests = Vec::new();
-        let (live, belief) = self.publisher.with_view(|core| {
-            while let Some(action) = core.poll_action() {
-                match action {
-                    Action::Ask(node, ask) => node_requests.push((node, ask)),
-                    Action::Report(event) => events.push(event),
-                }
-            }
-            (core.live_attempt(), core.belief())
-        });
-        let valid_for = belief.as_ref().map_or(Duration::ZERO, |belief| belief.valid_for(now));
-        if std::mem::replace(&mut self.live, live) != live {
-            lock(client).set_live(id, live);
-            self.campaign_notify_at = self.campaign_notify_at.or(live.map(|_| now + LONG_CAMPAIGN));
-        }
-        self.campaign_notify_at.take_if(|_| belief.is_some());
-        self.unanswered += node_requests.len();
-        self.needs_notify |= !events.is_empty();
-        if !node_requests.is_empty() {
-            let (mut client, deadline) = (lock(client), clock::now() + self.node_timeout);
-            node_requests.into_iter().for_each(|(node, ask)| client.ask(id, node, ask, deadline));
-        }
-        for mut event in events {
-            // The core steps down slightly before readers can see it, so report the later time.
-            if let Event::SteppedDown { at, .. } = &mut event {
-                *at = self.believed_until.max(*at);
-            }
-            self.observer.event(&event);
-            self.publisher.note(&event, now);
-            self.log.event(now, valid_for, &event);
-            if let Event::SteppingDown { token, .. } = event
-                && let Some(promise) = self.publisher.awaited_promise(now)
-            {
-                self.log.promise(token, promise);
+
+        let output = self.publisher.with_view(Output::take_from);
+
+        // The client writes only the acquires and extends of the live attempt, so it has to know that one first.
+        if self.live != output.live {
+            self.live = output.live;
+            lock(client).set_live(id, output.live);
+            if output.live.is_some() {
+                self.campaign_notify_at.get_or_insert(now + LONG_CAMPAIGN);
             }
         }
+        if output.belief.is_some() {
+            // The campaign is won, and its event notifies the readers.
+            self.campaign_notify_at = None;
+        }
+
+        if !output.node_requests.is_empty() {
+            self.unanswered += output.node_requests.len();
+            let mut client = lock(client);
+            let deadline = clock::now() + self.node_timeout;
+            for (node, request) in output.node_requests {
+                client.ask(id, node, request, deadline);
+            }
+        }
+
+        let valid_for = output.belief.map_or(Duration::ZERO, |belief| belief.valid_for(now));
+        for event in output.events {
+            self.report(event, now, valid_for);
+        }
+
         Ok(())
+    }
+
+    /// Passes an event to the metrics, the history and the log.
+    fn report(&mut self, mut event: Event, now: Moment, valid_for: Duration) {
+        // The core steps down slightly before readers can see it, so report the later time.
+        if let Event::SteppedDown { at, .. } = &mut event {
+            *at = self.believed_until.max(*at);
+        }
+
+        self.needs_notify = true;
+        self.observer.event(&event);
+        self.publisher.note(&event, now);
+        self.log.event(now, valid_for, &event);
+
+        if let Event::SteppingDown { token, .. } = event
+            && let Some(promise) = self.publisher.awaited_promise(now)
+        {
+            self.log.promise(token, promise);
+        }
     }
 }
 

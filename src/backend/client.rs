@@ -3,6 +3,8 @@
 //! One task polls the client and routes each reply to the lock that sent the request. Requests are buffered, and are
 //! written together when that task has handled all events or when `flush` is called.
 
+mod redis_nodes;
+
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
@@ -13,13 +15,12 @@ use tokio::task::JoinSet;
 use crate::backend::cas::CasNode;
 use crate::backend::lock::{LockId, Locks};
 pub use crate::backend::redis::node::ClientEvent;
-use crate::backend::redis::node::request::{Listen, Requester, Tag};
-use crate::backend::redis::node::{Node, NodeSettings, subscription};
+use crate::backend::redis::node::NodeSettings;
+use crate::backend::redis::node::request::{Listen, Requester};
 use crate::backend::redis::replica_info::Describe;
 use crate::backend::redis::script::Scripts;
-use crate::backend::redis::wakes::Wakes;
 use crate::clock::{self, BootTimer, Moment};
-use redleader_core::link::{LockIndex, Pending};
+use redis_nodes::RedisNodes;
 use redleader_core::reply::{AttemptId, NodeIndex, NodeRequest, Operation, Plain};
 
 /// Capacity to which the event queue shrinks after a burst.
@@ -27,19 +28,24 @@ const IDLE_CAPACITY: usize = 256;
 
 /// The connections to all nodes. Dropping the client closes them and abandons requests in flight.
 pub struct Client {
-    nodes: Vec<Node>,
-    /// The CAS backend, which is used instead of Redis nodes.
-    cas: Option<CasNode>,
+    backend: Backend,
     locks: Locks,
     /// Events that `poll` has not returned yet.
     events: VecDeque<ClientEvent>,
-    wakes: Arc<Wakes>,
+    /// The tasks that wait for releases: one for each Redis node, or the watch of the CAS backend.
     subscriptions: JoinSet<()>,
     /// Timer of the polling task. Other threads can arm it for their requests without waking that task.
     timer: BootTimer,
     armed: Option<Moment>,
     /// Waker of the polling task.
     waker: Waker,
+}
+
+/// The backend that stores a client's locks.
+enum Backend {
+    Redis(RedisNodes),
+    /// A compare-and-swap store, such as a Lease. It serves one election, and no plain locks.
+    Cas(Box<CasNode>),
 }
 
 impl Client {
@@ -49,11 +55,9 @@ impl Client {
     /// Fails if the process has no file descriptors left.
     pub fn new(nodes: Vec<NodeSettings>) -> io::Result<Self> {
         Ok(Self {
-            nodes: nodes.into_iter().enumerate().map(|(index, settings)| Node::new(index, settings)).collect(),
-            cas: None,
+            backend: Backend::Redis(RedisNodes::new(nodes)),
             locks: Locks::default(),
             events: VecDeque::new(),
-            wakes: Arc::default(),
             subscriptions: JoinSet::new(),
             timer: BootTimer::new()?,
             armed: None,
@@ -61,9 +65,9 @@ impl Client {
         })
     }
 
-    /// Attaches a CAS backend to a client that has no Redis nodes. Must be called before [`Client::join`].
+    /// Switches a client that has no Redis nodes to a CAS backend. Must be called before [`Client::join`].
     pub fn attach(&mut self, cas: CasNode) {
-        self.cas = Some(cas);
+        self.backend = Backend::Cas(Box::new(cas));
     }
 
     /// Adds a lock, with the timeouts in `nodes`. Must be called inside the runtime of the polling task.
@@ -76,48 +80,50 @@ impl Client {
         wants_wakeups: bool,
         replica: Option<Box<dyn Describe>>,
     ) -> LockId {
-        let name = scripts.lock().filter(|_| wants_wakeups).cloned();
+        let name = scripts.lock().cloned();
         let id = self.locks.add(scripts);
-        for (node, settings) in self.nodes.iter_mut().zip(nodes) {
-            node.settings.connect_timeout = node.settings.connect_timeout.max(settings.connect_timeout);
-            node.settings.redial = node.settings.redial.min(settings.redial);
-            node.link.keep_open(clock::now(), node.settings.redial);
-            node.perform_actions(&mut self.events);
-            self.events.extend(node.link.last_event().map(|event| node.report(Some(id), event.clone())));
-        }
-        if let Some(watch) = self.cas.as_mut().and_then(|cas| cas.join(id, wants_wakeups)) {
-            self.subscriptions.spawn(watch);
-        } else if let Some(name) = name {
-            self.wakes.add(&name, id, replica);
-            for Node { settings, reached, publisher, .. } in &self.nodes[self.subscriptions.len()..] {
-                let wakes = Arc::clone(&self.wakes);
-                let subscription = subscription::run(settings.clone(), wakes, reached.subscribe(), publisher.clone());
-                self.subscriptions.spawn(subscription);
+
+        match &mut self.backend {
+            Backend::Redis(redis) => {
+                redis.join(id, nodes, &mut self.events);
+                if wants_wakeups && let Some(name) = name {
+                    redis.wakes.add(&name, id, replica);
+                    redis.subscribe(&mut self.subscriptions);
+                }
+            }
+            Backend::Cas(cas) => {
+                if let Some(watch) = cas.join(id, wants_wakeups) {
+                    self.subscriptions.spawn(watch);
+                }
             }
         }
+
         id
     }
 
     /// Removes a lock. Replies to its requests in flight may still arrive.
     pub fn leave(&mut self, id: LockId) {
         self.set_live(id, None);
-        if let Some(name) = self.locks.remove(id).as_deref().and_then(Scripts::lock) {
-            self.wakes.remove(name, id);
+
+        let Some(scripts) = self.locks.remove(id) else { return };
+        if let Backend::Redis(redis) = &self.backend
+            && let Some(name) = scripts.lock()
+        {
+            redis.wakes.remove(name, id);
         }
     }
 
     /// Returns the number of other candidates for the same lock in this process.
     pub(crate) fn local_standbys(&self, id: LockId) -> u64 {
-        let name = self.locks.get(id).and_then(|scripts| scripts.lock());
-        name.map_or(0, |name| self.wakes.count(name).saturating_sub(1)) as u64
+        let Backend::Redis(redis) = &self.backend else { return 0 };
+        let Some(name) = self.locks.get(id).and_then(|scripts| scripts.lock()) else { return 0 };
+        redis.wakes.count(name).saturating_sub(1) as u64
     }
 
     /// Enables plain (Redsync) locks on these connections.
     pub(crate) fn serve_plain(&mut self) {
-        for node in &mut self.nodes {
-            node.serves_plain = true;
-            node.link.keep_open(clock::now(), node.settings.redial);
-            node.perform_actions(&mut self.events);
+        if let Backend::Redis(redis) = &mut self.backend {
+            redis.serve_plain(&mut self.events);
         }
         self.wake();
     }
@@ -125,43 +131,56 @@ impl Client {
     /// Sets the current attempt or leadership of a lock. Queued acquires and extends of other attempts are answered as
     /// unsent. Call this before the first request of an attempt, and before its release.
     pub fn set_live(&mut self, lock: LockId, attempt: Option<AttemptId>) {
-        let now = clock::now();
-        for node in self.nodes.iter_mut().filter(|_| self.locks.get(lock).is_some()) {
-            node.link.set_live(now, lock.at, attempt);
-            node.perform_actions(&mut self.events);
+        // The slot of a lock that has left may belong to another lock by now.
+        if self.locks.get(lock).is_none() {
+            return;
+        }
+
+        if let Backend::Redis(redis) = &mut self.backend {
+            redis.set_live(lock, attempt, &mut self.events);
         }
     }
 
     /// Queues a request to one node. Exactly one reply arrives, by `deadline` at the latest.
     pub fn ask(&mut self, lock: LockId, node: NodeIndex, ask: NodeRequest, deadline: Moment) {
-        if let Some(node) = &mut self.cas {
-            node.state.ask(clock::now(), ask, deadline);
-        } else if let Some(scripts) = self.locks.get(lock) {
-            self.enqueue(node, lock.at, ask, deadline, Requester::Lock(lock, Arc::clone(scripts)));
+        match &mut self.backend {
+            Backend::Redis(redis) => {
+                let Some(scripts) = self.locks.get(lock) else { return };
+                let requester = Requester::Lock(lock, Arc::clone(scripts));
+                redis.ask(node, ask, deadline, requester, &mut self.events);
+            }
+            Backend::Cas(cas) => cas.state.ask(clock::now(), ask, deadline),
         }
     }
 
     /// Sends a plain lock's request to one node immediately. `listener` receives exactly one reply, by `deadline` at
     /// the latest. Any thread may call this, and must call `flush` after the last node.
     pub(crate) fn ask_plain(&mut self, node: NodeIndex, plain: Plain, deadline: Moment, listener: &Arc<dyn Listen>) {
-        let ask = NodeRequest { attempt: 0, round: 0, what: Operation::Plain(plain) };
-        self.enqueue(node, 0, ask, deadline, Requester::Plain(Arc::clone(listener)));
-        self.nodes[node].flush(&mut Context::from_waker(&self.waker));
-    }
+        let Backend::Redis(redis) = &mut self.backend else { unreachable!("plain locks exist only on Redis nodes") };
 
-    fn enqueue(&mut self, node: NodeIndex, lock: LockIndex, ask: NodeRequest, deadline: Moment, requester: Requester) {
-        let Some(node) = self.nodes.get_mut(node) else { return };
-        let (now, tag) = (clock::now(), Tag { requester, with_source: false, may_mark: false });
-        node.link.ask(now, Pending::new(now, lock, ask, deadline, tag));
-        node.perform_actions(&mut self.events);
+        let request = NodeRequest { attempt: 0, round: 0, what: Operation::Plain(plain) };
+        let requester = Requester::Plain(Arc::clone(listener));
+        redis.ask(node, request, deadline, requester, &mut self.events);
+        redis.flush_node(node, &self.waker);
     }
 
     /// Writes the requests queued since the last poll. Any thread may call this. The polling task handles replies,
     /// connects, timeouts and incomplete writes.
     pub(crate) fn flush(&mut self) {
-        self.nodes.iter_mut().for_each(|node| node.flush(&mut Context::from_waker(&self.waker)));
-        let wants_poll = self.cas.is_some() || self.nodes.iter().any(|node| node.wants_dial);
-        if !self.events.is_empty() || wants_poll || self.arm(None).is_err() {
+        let wants_poll = match &mut self.backend {
+            Backend::Redis(redis) => {
+                redis.flush(&self.waker);
+                redis.wants_dial()
+            }
+            // Only the polling task calls the store.
+            Backend::Cas(_) => true,
+        };
+        if wants_poll || !self.events.is_empty() {
+            return self.wake();
+        }
+
+        // The polling task can sleep until a reply or a timeout. Without a timer, it has to take over.
+        if self.arm(None).is_err() {
             self.wake();
         }
     }
@@ -184,58 +203,77 @@ impl Client {
         if self.events.is_empty() {
             self.poll_nodes(cx)?;
         }
+
         let Some(event) = self.events.pop_front() else {
             self.arm(None)?;
             return Poll::Pending;
         };
+
         Poll::Ready(Ok(event))
     }
 
     fn poll_nodes(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         self.events.shrink_to(IDLE_CAPACITY);
         self.set_waker(cx);
-        self.events.extend(self.wakes.take(cx.waker()).into_iter().map(ClientEvent::Woken));
+
         // Poll until the timer is pending, so that its next expiry wakes this task.
         while self.timer.poll_fired(cx)?.is_ready() {
             self.armed = None;
         }
-        let now = clock::now();
-        for node in &mut self.nodes {
-            node.handle_timeout(now, &self.locks, &mut self.events);
-            node.flush(cx);
+
+        match &mut self.backend {
+            Backend::Redis(redis) => redis.poll(cx, &self.locks, &mut self.events),
+            Backend::Cas(cas) => cas.poll(cx, &mut self.events),
         }
-        self.nodes.iter_mut().for_each(|node| node.poll(cx, &self.locks, &mut self.events));
-        self.cas.iter_mut().for_each(|node| node.poll(cx, &mut self.events));
         Ok(())
     }
 
     /// Arms the timer for the next timeout of any node, or for `also` if that is earlier.
     pub(crate) fn arm(&mut self, also: Option<Moment>) -> io::Result<()> {
-        let cas = self.cas.as_ref().and_then(|node| node.state.poll_timeout());
-        let due = self.nodes.iter().filter_map(Node::poll_timeout).chain(cas);
-        let Some(next) = due.chain(also).min() else { return Ok(()) };
-        // An early timer costs one spurious wake-up. Plain locks send requests so often that re-arming would cost more.
-        let may_be_early = also != Some(next) || self.nodes.iter().any(|node| node.serves_plain);
-        if self.armed.is_some_and(|armed| armed == next || armed < next && may_be_early) {
+        let due = match &self.backend {
+            Backend::Redis(redis) => redis.poll_timeout(),
+            Backend::Cas(cas) => cas.state.poll_timeout(),
+        };
+        let Some(next) = due.into_iter().chain(also).min() else { return Ok(()) };
+        if self.armed == Some(next) {
             return Ok(());
         }
+
+        // An early timer costs one spurious wake-up. Plain locks send requests so often that re-arming would cost more.
+        let is_early = self.armed.is_some_and(|armed| armed < next);
+        let may_be_early = also != Some(next) || self.serves_plain();
+        if is_early && may_be_early {
+            return Ok(());
+        }
+
         self.armed = Some(next);
         self.timer.arm(next)
     }
 
+    fn serves_plain(&self) -> bool {
+        matches!(&self.backend, Backend::Redis(redis) if redis.serves_plain())
+    }
+
     /// Returns the number of unanswered requests on the least loaded node.
     pub(crate) fn backlog(&self) -> usize {
-        self.nodes.iter().map(|node| node.link.backlog()).min().unwrap_or(0)
+        match &self.backend {
+            Backend::Redis(redis) => redis.backlog(),
+            Backend::Cas(_) => 0,
+        }
     }
 
     /// Returns true if a plain lock is waiting for a reply.
     pub(crate) fn has_plain(&self) -> bool {
-        self.nodes.iter().flat_map(|node| node.link.awaited()).any(|tag| matches!(tag.requester, Requester::Plain(_)))
+        matches!(&self.backend, Backend::Redis(redis) if redis.has_plain())
     }
 }
 
 impl std::fmt::Debug for Client {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Client").field("nodes", &self.nodes.len()).finish_non_exhaustive()
+        let nodes = match &self.backend {
+            Backend::Redis(redis) => redis.len(),
+            Backend::Cas(_) => 0,
+        };
+        f.debug_struct("Client").field("nodes", &nodes).finish_non_exhaustive()
     }
 }

@@ -34,9 +34,16 @@ pub(super) struct EventLoop {
     /// The running elections, indexed by the slot of their lock.
     elections: Vec<Option<Running>>,
     /// The next timeout of each election.
-    timers: BTreeSet<(Moment, LockId)>,
+    timers: BTreeSet<Timer>,
     /// Elections whose readers have to be woken.
     unnotified: Vec<LockId>,
+}
+
+/// The next timeout of an election. Timers are ordered by their time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Timer {
+    due: Moment,
+    id: LockId,
 }
 
 /// Inputs from other threads, which call [`Client::wake`] after a change.
@@ -84,6 +91,8 @@ impl EventLoop {
             }
             return Poll::Ready(());
         }
+
+        // A plain lock that was dropped may still be releasing its keys.
         let is_over = self.inputs.is_unused.load(Ordering::Acquire) && !lock(&self.inputs.client).has_plain();
         if is_over { Poll::Ready(()) } else { Poll::Pending }
     }
@@ -91,8 +100,11 @@ impl EventLoop {
     fn run_until_idle(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         // Register the waker first, so that any later input wakes this task.
         lock(&self.inputs.client).set_waker(cx);
+
         loop {
             self.handle_inputs(cx);
+
+            // This is a statement of its own, so that the client is unlocked before an election sends its requests.
             let event = lock(&self.inputs.client).poll(cx)?;
             if let Poll::Ready(event) = event {
                 self.handle_client_event(event);
@@ -101,14 +113,21 @@ impl EventLoop {
                 }
                 continue;
             }
+
             // All requests are written by now, so waking readers does not delay them.
             self.notify_readers();
-            let (now, next) = (clock::now(), self.timers.first().map(|(at, _)| *at));
+
+            let now = clock::now();
+            let next = self.timers.first().map(|timer| timer.due);
             if next.is_none_or(|next| now < next) {
                 return lock(&self.inputs.client).arm(next);
             }
-            while let Some((at, id)) = self.timers.first().copied().filter(|(at, _)| *at <= now) {
-                self.step(id, |driver| driver.handle_timeout(at));
+
+            // Each step replaces the timer of its election.
+            while let Some(&timer) = self.timers.first()
+                && timer.due <= now
+            {
+                self.step(timer.id, |driver| driver.handle_timeout(timer.due));
             }
         }
     }
@@ -118,11 +137,14 @@ impl EventLoop {
         while !lock(&self.inputs.waiting).is_empty() && lock(&self.inputs.client).backlog() < MAX_BACKLOG {
             self.start_next();
         }
+
         while let Poll::Ready(Some((election, request))) = self.requests.poll_recv(cx) {
             if let Some(id) = self.find(&election) {
                 self.step(id, |driver| driver.handle_request(&request));
             }
         }
+
+        // Every step polls the election's work, so this one needs no input.
         let woken = std::mem::take(&mut *lock(&self.inputs.woken));
         for election in woken {
             if let Some(id) = self.find(&election) {
@@ -148,7 +170,11 @@ impl EventLoop {
                 lock(&self.inputs.client).flush();
             }
             ClientEvent::Node(only, event, detail) => {
-                for id in only.map_or_else(|| self.ids(), |id| vec![id]) {
+                let recipients = match only {
+                    Some(id) => vec![id],
+                    None => self.ids(),
+                };
+                for id in recipients {
                     self.step(id, |driver| driver.handle_node(&event, detail.clone()));
                 }
             }
@@ -162,18 +188,24 @@ impl EventLoop {
 
     /// Passes one input to an election, performs its actions, and updates its timer.
     fn step(&mut self, id: LockId, input: impl FnOnce(&mut Driver)) {
-        let running = self.elections[id.at].as_mut().filter(|running| running.id == id);
-        let Some(Running { driver, due, .. }) = running else { return };
-        input(driver);
-        let next = driver.settle(&self.inputs.client, id);
-        if driver.take_needs_notify() {
+        // A late reply may find that its election has ended, or that another one has taken its slot.
+        let Some(election) = &mut self.elections[id.at] else { return };
+        if election.id != id {
+            return;
+        }
+
+        input(&mut election.driver);
+        let next = election.driver.settle(&self.inputs.client, id);
+        if election.driver.take_needs_notify() {
             self.unnotified.push(id);
         }
+
         match next {
-            Next::Wake(at) if at == *due => {}
-            Next::Wake(at) => {
-                self.timers.remove(&(std::mem::replace(due, at), id));
-                self.timers.insert((at, id));
+            Next::Wake(due) if due == election.due => {}
+            Next::Wake(due) => {
+                self.timers.remove(&Timer { due: election.due, id });
+                self.timers.insert(Timer { due, id });
+                election.due = due;
             }
             Next::End(result) => self.end(id, result),
         }
@@ -188,24 +220,39 @@ impl EventLoop {
     /// Returns the lock id of an election, or `None` if it has ended. A queued election is started first.
     fn find(&mut self, election: &Weak<ElectionId>) -> Option<LockId> {
         let election = election.upgrade()?;
-        while election.0.get().is_none() && self.start_next() {}
-        election.0.get().copied()
+
+        // Elections start in the order of the queue, so those ahead of this one start too.
+        while election.lock.get().is_none() {
+            if !self.start_next() {
+                break;
+            }
+        }
+
+        election.lock.get().copied()
     }
 
     /// Starts the next queued election. Returns false if there is none.
     fn start_next(&mut self) -> bool {
         let next = lock(&self.inputs.waiting).pop_front();
         let Some(NewElection { driver, description, scripts, nodes, handle }) = next else { return false };
-        let id = *driver.id.0.get_or_init(|| lock(&self.inputs.client).join(scripts, &nodes, true, Some(description)));
-        self.elections.resize_with(self.elections.len().max(id.at + 1), || None);
+
+        let wants_wakeups = true;
+        let join = || lock(&self.inputs.client).join(scripts, &nodes, wants_wakeups, Some(description));
+        let id = *driver.id.lock.get_or_init(join);
+
+        if self.elections.len() <= id.at {
+            self.elections.resize_with(id.at + 1, || None);
+        }
         self.elections[id.at] = Some(Running { id, driver, due: Moment::default(), _handle: handle });
+
+        // The first step sets the election's timer.
         self.step(id, |_| {});
         true
     }
 
     fn end(&mut self, id: LockId, result: Result<(), ElectionError>) {
         let Some(election) = self.elections[id.at].take() else { return };
-        self.timers.remove(&(election.due, id));
+        self.timers.remove(&Timer { due: election.due, id });
         lock(&self.inputs.client).leave(id);
         election.driver.publisher.end(result);
     }

@@ -11,7 +11,9 @@ use redleader_core::request::Request;
 
 /// The identity of an election, which holds its lock id once it has started. It is dropped when the election ends.
 #[derive(Debug, Default)]
-pub(super) struct ElectionId(pub(super) OnceLock<LockId>);
+pub(super) struct ElectionId {
+    pub(super) lock: OnceLock<LockId>,
+}
 
 /// A request and its target election.
 pub(super) type Addressed = (Weak<ElectionId>, Request);

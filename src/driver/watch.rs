@@ -102,7 +102,9 @@ pub struct Watch {
 /// The writing half of a [`Watch`].
 #[derive(Debug)]
 #[doc(hidden)]
-pub struct Publisher<V = Leadership>(Arc<Shared<V>>);
+pub struct Publisher<V = Leadership> {
+    shared: Arc<Shared<V>>,
+}
 
 /// The shared state, in one allocation, because a process may have thousands of elections.
 #[derive(Debug)]
@@ -123,8 +125,7 @@ struct Latest<V: ?Sized> {
     end: Option<End>,
     /// The snapshot for readers, cached until the next change.
     shown: Option<Arc<Leadership>>,
-    /// The message of the last failed request, and its time.
-    last_error: Option<Box<(String, Moment)>>,
+    last_error: Option<Box<LastError>>,
     /// The reason why the app does not serve.
     app_fault: Option<Box<AppFault>>,
     /// True if the app could serve at once after a handover to this replica.
@@ -134,10 +135,30 @@ struct Latest<V: ?Sized> {
     view: V,
 }
 
+/// The error of the last failed request.
+#[derive(Debug)]
+struct LastError {
+    message: String,
+    at: Moment,
+}
+
+/// The state of an election, relative to what one reader has seen.
+enum Change {
+    Unseen,
+    /// The reader has seen every change so far.
+    Pending,
+    /// The reader has seen every change, and the election has ended.
+    Ended,
+}
+
 impl<V: View + ?Sized> Latest<V> {
     /// Returns the promise that keeps a voluntary step-down from releasing the lock, if any.
     fn awaited_promise(&self, now: Moment) -> Option<Promise> {
-        self.view.belief()?.stepping_down.filter(|reason| reason.is_voluntary())?;
+        let reason = self.view.belief()?.stepping_down?;
+        if !reason.is_voluntary() {
+            return None;
+        }
+
         let until = self.view.promised_until().filter(|until| now < *until)?;
         Some(Promise { left: until.since(now), source: self.promised_by })
     }
@@ -155,12 +176,17 @@ impl<V: ?Sized> Shared<V> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns `Some(true)` if there are unseen changes, `Some(false)` if the election has ended, and `None` otherwise.
-    fn take_change(&self, seen: &mut u64) -> Option<bool> {
+    /// Compares a reader's change count with the current one, and updates it.
+    fn take_change(&self, seen: &mut u64) -> Change {
         let latest = self.latest();
-        let is_new = latest.count != *seen;
-        *seen = latest.count;
-        (is_new || latest.end.is_some()).then_some(is_new)
+        if latest.count != *seen {
+            *seen = latest.count;
+            Change::Unseen
+        } else if latest.end.is_some() {
+            Change::Ended
+        } else {
+            Change::Pending
+        }
     }
 }
 
@@ -187,7 +213,9 @@ pub fn channel<V: View + 'static>(view: V) -> (Publisher<V>, Watch) {
             view,
         }),
     });
-    (Publisher(Arc::clone(&shared)), Watch { shared, seen: 0 })
+
+    let publisher = Publisher { shared: Arc::clone(&shared) };
+    (publisher, Watch { shared, seen: 0 })
 }
 
 impl Watch {
@@ -217,12 +245,15 @@ impl Watch {
     #[cfg(feature = "program")]
     pub(crate) fn promise(&self, limit: Duration, source: Source) -> (Arc<Leadership>, Moment) {
         let mut latest = self.shared.latest();
-        let (leadership, now) = (latest.leadership(), clock::now());
+        let leadership = latest.leadership();
+        let now = clock::now();
+
         let validity = leadership.valid_for(now).min(limit);
         if !validity.is_zero() && latest.view.promised_until() < Some(now + validity) {
             latest.view.promise(now + validity);
             latest.promised_by = source;
         }
+
         (leadership, now)
     }
 
@@ -240,37 +271,49 @@ impl Watch {
 
     /// Returns a one-line description of the replica's state and its cause. This is the body of `/readyz`.
     pub(crate) fn reason(&self, leadership: &Leadership, now: Moment) -> String {
+        let belief = leadership.belief(now);
         let mut reason = leadership.reason(now);
-        if leadership.belief(now).is_some_and(|belief| belief.stepping_down.is_some())
+
+        if belief.is_some_and(|belief| belief.stepping_down.is_some())
             && let Some(promise) = self.shared.latest().awaited_promise(now)
         {
             return format!("{reason}; {promise}");
         }
-        // Only the server's message names the quota or policy that rejects writes, while reads still succeed.
-        let is_vacant = leadership.belief(now).is_none() && leadership.holder(now).is_none();
-        if is_vacant
-            && leadership.backend() == BackendKind::Lease
-            && let Some((message, at)) = self.shared.latest().last_error.as_deref()
-            && now.since(*at) < leadership.quarantine
-        {
-            reason = format!("{reason}; last error: {message}");
+
+        if belief.is_none() && leadership.holder(now).is_none() {
+            reason = self.explain_vacancy(reason, leadership, now);
         }
-        let could_campaign = leadership.belief(now).is_none() && !leadership.draining;
-        if could_campaign
-            && is_vacant
-            && let Some(left) = leadership.quarantine_left(now)
-            && self.shared.latest().view.exceeds_quarantine(left)
-        {
-            let state = leadership.state(now).as_str();
-            reason = format!("{state}: in quarantine for {:.1} s more: {LONG_TTL_LOST}", left.as_secs_f64());
-        }
+
+        let could_campaign = belief.is_none() && !leadership.draining;
         if could_campaign && let Some(stand_back) = self.stand_back() {
             reason = format!("{reason}; {stand_back}");
         }
+
         match self.app_fault() {
             Some(fault) => format!("{reason}; {fault}"),
             None => reason,
         }
+    }
+
+    /// Amends the `reason` for a lock without a holder with the causes that a snapshot does not contain.
+    fn explain_vacancy(&self, reason: String, leadership: &Leadership, now: Moment) -> String {
+        if !leadership.draining
+            && let Some(left) = leadership.quarantine_left(now)
+            && self.shared.latest().view.exceeds_quarantine(left)
+        {
+            let state = leadership.state(now).as_str();
+            return format!("{state}: in quarantine for {:.1} s more: {LONG_TTL_LOST}", left.as_secs_f64());
+        }
+
+        // Only the server's message names the quota or policy that rejects writes, while reads still succeed.
+        if leadership.backend() == BackendKind::Lease
+            && let Some(error) = &self.shared.latest().last_error
+            && now.since(error.at) < leadership.quarantine
+        {
+            return format!("{reason}; last error: {}", error.message);
+        }
+
+        reason
     }
 
     /// Returns the reason why the app does not serve, if one is known.
@@ -318,14 +361,14 @@ impl Watch {
     /// Waits for a change: an event, or the end of a round of requests. Individual replies do not wake it. Returns
     /// false if the election has ended.
     pub async fn changed(&mut self) -> bool {
-        let Self { shared, seen } = self;
         loop {
             // Register first, so that no change is lost between the check and the wait.
-            let change = shared.changed.notified();
-            if let Some(is_new) = shared.take_change(seen) {
-                return is_new;
+            let notified = self.shared.changed.notified();
+            match self.shared.take_change(&mut self.seen) {
+                Change::Unseen => return true,
+                Change::Ended => return false,
+                Change::Pending => notified.await,
             }
-            change.await;
         }
     }
 
@@ -338,7 +381,16 @@ impl Watch {
     #[cfg(feature = "program")]
     pub(crate) async fn started(&mut self, limit: Duration) -> bool {
         let is_starting = |watch: &Self| watch.leadership().phase == redleader_core::leadership::State::Starting;
-        let _ = tokio::time::timeout(limit, async { while is_starting(self) && self.changed().await {} }).await;
+        let first_check = async {
+            while is_starting(self) {
+                if !self.changed().await {
+                    break;
+                }
+            }
+        };
+
+        // The state decides and not the timeout, because the election may also end while it is starting.
+        let _ = tokio::time::timeout(limit, first_check).await;
         !is_starting(self)
     }
 
@@ -369,6 +421,7 @@ impl Watch {
         if let Some(wake_at) = wake_at {
             timer.arm(wake_at)?;
         }
+
         tokio::select! {
             more = self.changed() => Ok(more),
             fired = timer.fired(), if wake_at.is_some() => fired.map(|()| true),
@@ -398,51 +451,54 @@ impl<V: View> Publisher<V> {
     /// Changes the state without waking readers. Returns the last time at which a reader can have relied on the
     /// previous state: now, or the previous deadline if that is earlier.
     pub fn change(&self, act: impl FnOnce(&mut V)) -> Moment {
-        let mut latest = self.0.latest();
+        let mut latest = self.shared.latest();
         let deadline = latest.view.belief().map(|belief| belief.deadline);
+
         latest.count += 1;
         latest.must_notify = true;
         latest.shown = None;
         act(&mut latest.view);
         drop(latest);
+
+        // A reader may have seen the previous state until the change, so the clock is read after it.
         let now = clock::now();
         deadline.map_or(now, |deadline| deadline.min(now))
     }
 
     /// Runs `act` on the state without counting it as a change. `act` must not change what readers see.
     pub(super) fn with_view<R>(&self, act: impl FnOnce(&mut V) -> R) -> R {
-        act(&mut self.0.latest().view)
+        act(&mut self.shared.latest().view)
     }
 
     pub(super) fn awaited_promise(&self, now: Moment) -> Option<Promise> {
-        self.0.latest().awaited_promise(now)
+        self.shared.latest().awaited_promise(now)
     }
 
     /// Wakes waiting readers. This costs as much as a write to a node, so call it after the writes.
     pub fn notify(&self) {
-        let must_notify = std::mem::take(&mut self.0.latest().must_notify);
+        let must_notify = std::mem::take(&mut self.shared.latest().must_notify);
         if must_notify {
-            self.0.changed.notify_waiters();
+            self.shared.changed.notify_waiters();
         }
     }
 
     /// Adds an event to the history for the status page.
     pub fn note(&self, event: &Event, now: Moment) {
-        self.0.history.note(event, now);
+        self.shared.history.note(event, now);
     }
 
     /// Adds a leadership that only this reply reveals to the history.
     pub(super) fn note_answer(&self, answer: &Answer, now: Moment) {
-        self.0.history.note_answer(answer, now);
+        self.shared.history.note_answer(answer, now);
     }
 
     pub(super) fn note_error(&self, message: &str, now: Moment) {
-        self.0.latest().last_error = Some(Box::new((message.to_owned(), now)));
+        self.shared.latest().last_error = Some(Box::new(LastError { message: message.to_owned(), at: now }));
     }
 
     /// Records that the event loop has run.
     pub fn tick(&self, now: Moment) {
-        self.0.last_tick_us.store(now.as_micros(), Ordering::Release);
+        self.shared.last_tick_us.store(now.as_micros(), Ordering::Release);
     }
 }
 
@@ -458,14 +514,14 @@ impl Publisher {
 impl<V> Publisher<V> {
     /// Publishes the result of the election.
     pub(super) fn end(self, how: Result<(), ElectionError>) {
-        self.0.latest().end = Some(how.map_err(Arc::new));
+        self.shared.latest().end = Some(how.map_err(Arc::new));
     }
 }
 
 impl<V> Drop for Publisher<V> {
     fn drop(&mut self) {
-        self.0.latest().end.get_or_insert_with(|| Err(Arc::new(ElectionError::Lost("election's thread"))));
-        self.0.changed.notify_waiters();
+        self.shared.latest().end.get_or_insert_with(|| Err(Arc::new(ElectionError::Lost("election's thread"))));
+        self.shared.changed.notify_waiters();
     }
 }
 

@@ -1,5 +1,7 @@
 //! The probe endpoints. Each response body gives a human-readable reason.
 
+use std::fmt::Display;
+
 use axum::http::StatusCode;
 use axum::response::Response;
 
@@ -7,7 +9,7 @@ use super::endpoints::Endpoints;
 use super::response::line;
 use crate::clock::Moment;
 use crate::program::kubernetes::Routing;
-use crate::program::proxy::Status;
+use redleader_core::leadership::Leadership;
 
 /// Serves `/readyz`: 200 while this replica leads, and 503 otherwise.
 pub(super) fn ready(endpoints: &Endpoints) -> Response {
@@ -18,8 +20,8 @@ pub(super) fn ready(endpoints: &Endpoints) -> Response {
 /// Serves `/healthz`: 200 if a quorum was reachable within the last TTL, on leaders and standbys alike.
 pub(super) fn healthy(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
-    let age = leadership.quorum_seen.map(|seen| now.since(seen));
-    line(ok_if(age.is_some_and(|age| age <= endpoints.ttl)), endpoints.watch.reason(&leadership, now))
+    let has_quorum = leadership.quorum_seen.is_some_and(|seen| now.since(seen) <= endpoints.ttl);
+    line(ok_if(has_quorum), endpoints.watch.reason(&leadership, now))
 }
 
 /// Serves `/startupz`: 200 once a quorum has been reached.
@@ -36,7 +38,7 @@ pub(super) fn live(endpoints: &Endpoints) -> Response {
         line(StatusCode::OK, "the election loop is running")
     } else {
         let age = age.as_secs_f64();
-        line(StatusCode::SERVICE_UNAVAILABLE, format_args!("the election loop has not run for {age:.1} s"))
+        unavailable(format_args!("the election loop has not run for {age:.1} s"))
     }
 }
 
@@ -46,42 +48,65 @@ pub(super) fn live(endpoints: &Endpoints) -> Response {
 /// a request.
 pub(super) fn routed(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
-    let may_be_labelled = endpoints.routing.as_ref().map(Routing::may_be_labelled);
-    let leads = leadership.is_leading(now);
-    // A former leader's proxy forwards requests, unless its successor has no proxy.
-    let has_led = leadership.belief.is_some() || leadership.last_step_down.is_some();
-    let forwards = endpoints.proxy.is_some()
-        && has_led
-        && leadership.holder(now).is_none_or(|holder| holder.owner.address().is_some());
-    let is_recent = |at: Option<Moment>| at.is_some_and(|at| now.since(at) <= endpoints.ttl);
-    let is_isolated = |proxy: &Status| !leads && !is_recent(leadership.quorum_seen.max(proxy.leader_reached()));
-    match may_be_labelled {
-        None if endpoints.proxy.is_some() && leadership.draining => {
-            line(StatusCode::SERVICE_UNAVAILABLE, "draining: send new connections to the other replicas")
-        }
-        Some(_) if endpoints.routing.as_ref().is_some_and(Routing::is_leaving) => {
-            line(StatusCode::SERVICE_UNAVAILABLE, "exiting after a failure of the app")
-        }
-        _ if endpoints.proxy.as_ref().is_some_and(is_isolated) => line(
-            StatusCode::SERVICE_UNAVAILABLE,
-            format_args!("the backend and the leader are unreachable; {}", endpoints.watch.reason(&leadership, now)),
-        ),
-        None => line(StatusCode::OK, "this replica may receive requests"),
-        Some(_) if leads => line(StatusCode::OK, endpoints.watch.reason(&leadership, now)),
-        Some(_) if leadership.quorum_seen.is_none() => line(
-            StatusCode::SERVICE_UNAVAILABLE,
-            format_args!("the backend has not been reached yet; {}", endpoints.watch.reason(&leadership, now)),
-        ),
-        Some(false) if endpoints.routing.as_ref().is_some_and(Routing::awaits_app) => {
-            line(StatusCode::SERVICE_UNAVAILABLE, "waiting for the app to start (--app-detect)")
-        }
-        Some(false) => line(StatusCode::OK, "the pod is not labelled as the leader"),
-        Some(true) if forwards => line(StatusCode::OK, "the proxy forwards requests to the leader"),
-        Some(true) => line(
-            StatusCode::SERVICE_UNAVAILABLE,
-            format_args!("the pod may be labelled as the leader; {}", endpoints.watch.reason(&leadership, now)),
-        ),
+    let may_be_labelled = endpoints.routing.as_ref().is_some_and(Routing::may_be_labelled);
+    let reason = || endpoints.watch.reason(&leadership, now);
+
+    // A replica that is leaving or isolated needs no requests, whatever its label says.
+    if endpoints.routing.is_none() && endpoints.proxy.is_some() && leadership.draining {
+        return unavailable("draining: send new connections to the other replicas");
     }
+    if endpoints.routing.as_ref().is_some_and(Routing::is_leaving) {
+        return unavailable("exiting after a failure of the app");
+    }
+    if is_proxy_isolated(endpoints, &leadership, now) {
+        return unavailable(format_args!("the backend and the leader are unreachable; {}", reason()));
+    }
+
+    // The remaining cases matter only to a standby whose Service selects the leader's label.
+    let Some(routing) = &endpoints.routing else {
+        return line(StatusCode::OK, "this replica may receive requests");
+    };
+    if leadership.is_leading(now) {
+        return line(StatusCode::OK, reason());
+    }
+
+    // A rollout has to wait until this standby could take over.
+    if leadership.quorum_seen.is_none() {
+        return unavailable(format_args!("the backend has not been reached yet; {}", reason()));
+    }
+    if !may_be_labelled && routing.awaits_app() {
+        return unavailable("waiting for the app to start (--app-detect)");
+    }
+
+    if !may_be_labelled {
+        line(StatusCode::OK, "the pod is not labelled as the leader")
+    } else if forwards_to_successor(endpoints, &leadership, now) {
+        line(StatusCode::OK, "the proxy forwards requests to the leader")
+    } else {
+        unavailable(format_args!("the pod may be labelled as the leader; {}", reason()))
+    }
+}
+
+/// Returns true if this is a standby with a proxy, which has reached neither a quorum nor the leader for a TTL.
+fn is_proxy_isolated(endpoints: &Endpoints, leadership: &Leadership, now: Moment) -> bool {
+    let Some(proxy) = &endpoints.proxy else { return false };
+    if leadership.is_leading(now) {
+        return false;
+    }
+
+    let last_contact = leadership.quorum_seen.max(proxy.leader_reached());
+    last_contact.is_none_or(|at| now.since(at) > endpoints.ttl)
+}
+
+/// Returns true if this is a former leader with a proxy, unless its successor has no proxy to forward requests to.
+fn forwards_to_successor(endpoints: &Endpoints, leadership: &Leadership, now: Moment) -> bool {
+    let has_led = leadership.belief.is_some() || leadership.last_step_down.is_some();
+    let successor_lacks_proxy = leadership.holder(now).is_some_and(|holder| holder.owner.address().is_none());
+    endpoints.proxy.is_some() && has_led && !successor_lacks_proxy
+}
+
+fn unavailable(reason: impl Display) -> Response {
+    line(StatusCode::SERVICE_UNAVAILABLE, reason)
 }
 
 fn ok_if(yes: bool) -> StatusCode {

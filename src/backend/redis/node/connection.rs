@@ -49,14 +49,21 @@ pub(super) struct Connection {
     may_count_subscribers: bool,
     /// False once the server has rejected EVALSHA.
     can_use_evalsha: bool,
-    /// For each [`Op`], true if the server has run the plain lock's script on this connection.
-    has_plain_script: [bool; Op::ALL.len()],
-    /// For each [`Op`], the number of replies that precede the reply to the last EVAL.
-    last_eval_at: [u64; Op::ALL.len()],
+    /// The state of each [`Op`]'s script in the server's cache.
+    scripts: [ScriptState; Op::ALL.len()],
     /// Time of the next identity check; `None` unless a failover is likely.
     check_at: Option<Moment>,
     /// Time of the next check of the eviction policy.
     policy_at: Moment,
+}
+
+/// The evidence from this connection that the server has cached the script of an operation.
+#[derive(Clone, Copy, Default)]
+struct ScriptState {
+    /// True if the server has run the plain lock's script.
+    has_run_plain: bool,
+    /// The number of replies that precede the reply to the last EVAL.
+    last_eval_at: u64,
 }
 
 /// The result of reading one value from the server.
@@ -105,6 +112,27 @@ enum ReplyLayout {
     Published,
 }
 
+impl ReplyLayout {
+    /// Returns the number of values in a complete reply.
+    fn value_count(self) -> usize {
+        match self {
+            Self::Command { .. } | Self::Policy | Self::Published => 1,
+            Self::Bracketed { .. } => IDENTITY_VALUES + 1 + IDENTITY_VALUES,
+            Self::Survey { values } => values.into(),
+            Self::Check => IDENTITY_VALUES,
+        }
+    }
+}
+
+/// The complete reply to a request of the link.
+struct RawAnswer {
+    value: Value,
+    /// True if the request named its script by the hash, which the server may not know.
+    was_by_hash: bool,
+    /// False if an identity check around the request did not show the server from the handshake.
+    is_same_server: bool,
+}
+
 /// Number of values in an identity check.
 const IDENTITY_VALUES: usize = ServerIdentity::INFO_SECTIONS.len();
 
@@ -122,8 +150,7 @@ impl Connection {
             answered: 0,
             may_count_subscribers: true,
             can_use_evalsha: true,
-            has_plain_script: Default::default(),
-            last_eval_at: Default::default(),
+            scripts: Default::default(),
             check_at: server.polls_identity.then(|| now + interval),
             policy_at: now + policy_interval(interval),
             server,
@@ -134,11 +161,15 @@ impl Connection {
     fn script_form(&self, what: &Operation, tag: &Tag, is_replaced: bool) -> ScriptForm {
         let op = what.op();
         let plain_step = if let Operation::Plain(plain) = what { Some(plain.step) } else { None };
-        let may_be_uncached = tag.with_source || plain_step.is_some() && !self.has_plain_script[op as usize];
+        let script = self.scripts[op as usize];
+        let is_first_plain = plain_step.is_some() && !script.has_run_plain;
+        let may_be_uncached = tag.with_source || is_first_plain;
+
         // A release often follows a request that hangs, and a replaced connection is about to be closed. In both cases
         // a NOSCRIPT would come too late for a retry.
-        let is_first_release = op == Op::Release && self.last_eval_at[op as usize] == 0;
+        let is_first_release = op == Op::Release && script.last_eval_at == 0;
         let cannot_retry = is_first_release || is_replaced;
+
         if !self.can_use_evalsha || may_be_uncached || cannot_retry {
             ScriptForm::Source
         } else if matches!(plain_step, Some(Step::Extend { or_create: true, .. })) {
@@ -152,6 +183,7 @@ impl Connection {
     pub(super) fn write(&mut self, what: &Operation, tag: &Tag, is_replaced: bool) {
         let form = self.script_form(what, tag, is_replaced);
         let with_source = form == ScriptForm::Source;
+
         let layout = match (what, &tag.requester) {
             (Operation::Plain(step), _) => {
                 plain::command(step, form != ScriptForm::Hash).write_packed_command(&mut self.buffer);
@@ -160,9 +192,11 @@ impl Connection {
             (_, Requester::Lock(_, scripts)) => self.write_script(what, scripts, with_source, tag.may_mark),
             (_, Requester::Plain(_)) => unreachable!("a plain lock has only plain operations"),
         };
+
         if with_source {
-            self.last_eval_at[what.op() as usize] = self.answered + self.expected.len() as u64;
+            self.scripts[what.op() as usize].last_eval_at = self.answered + self.expected.len() as u64;
         }
+
         self.expected.push_back(layout);
     }
 
@@ -173,12 +207,15 @@ impl Connection {
             self.buffer.extend(survey.get_packed_pipeline());
             return ReplyLayout::Survey { values: u8::try_from(survey.len()).unwrap_or(u8::MAX) };
         };
+
         let script = if with_source { call.whole() } else { call.by_sha() };
         // A release is not a vote, so it needs no identity check.
         if self.server.run_source != RunSource::Argument || what.op() == Op::Release {
             script.write_packed_command(&mut self.buffer);
             return ReplyLayout::Command { with_source };
         }
+
+        // The script cannot identify the server, so its vote needs the same identity before and after it (rule 2).
         self.write_info(&ServerIdentity::INFO_SECTIONS);
         script.write_packed_command(&mut self.buffer);
         self.write_info(&ServerIdentity::INFO_SECTIONS);
@@ -205,6 +242,7 @@ impl Connection {
             self.write_info(&ServerIdentity::INFO_SECTIONS);
             self.expected.push_back(ReplyLayout::Check);
         }
+
         if self.policy_at <= now {
             self.policy_at = now + policy_interval(interval);
             if has_elections {
@@ -221,95 +259,156 @@ impl Connection {
     /// Writes as much of the buffer as the socket accepts.
     pub(super) fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while self.written < self.buffer.len() {
-            match ready!(Pin::new(&mut self.wire.stream).poll_write(cx, &self.buffer[self.written..]))? {
+            let rest = &self.buffer[self.written..];
+            match ready!(Pin::new(&mut self.wire.stream).poll_write(cx, rest))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 wrote => self.written += wrote,
             }
         }
+
         if self.written > 0 {
             ready!(Pin::new(&mut self.wire.stream).poll_flush(cx))?;
             self.written = 0;
             self.buffer.clear();
             self.buffer.shrink_to(IDLE_CAPACITY);
         }
+
         Poll::Ready(Ok(()))
     }
 
     /// Reads one value, and matches it to the oldest request in `link`.
     pub(super) fn poll_read(&mut self, cx: &mut Context<'_>, link: &Link<Tag>) -> Poll<Incoming> {
-        Poll::Ready(match (ready!(self.wire.poll_value(cx)), self.expected.front()) {
-            (Ok(value), Some(&layout)) => self.handle_value(layout, value, link).unwrap_or(Incoming::Other),
-            // An unsolicited error is the server's reason for closing the connection.
-            (Ok(Value::ServerError(error)), None) => Incoming::Closed(Failure::from_server(&error)),
-            (Ok(_), None) => Incoming::Other,
-            (Err(error), _) => Incoming::Closed(Failure::from_client(&error)),
-        })
+        let incoming = match ready!(self.wire.poll_value(cx)) {
+            Ok(value) => self.handle_value(value, link),
+            Err(error) => Incoming::Closed(Failure::from_client(&error)),
+        };
+        Poll::Ready(incoming)
     }
 
-    fn handle_value(&mut self, layout: ReplyLayout, value: Value, link: &Link<Tag>) -> Option<Incoming> {
+    /// Adds a value to the oldest outstanding reply, and handles that reply if it is complete.
+    fn handle_value(&mut self, value: Value, link: &Link<Tag>) -> Incoming {
+        let Some(&layout) = self.expected.front() else {
+            // An unsolicited error is the server's reason for closing the connection.
+            let Value::ServerError(error) = value else { return Incoming::Other };
+            return Incoming::Closed(Failure::from_server(&error));
+        };
+
         self.values.push(value);
-        let complete = match layout {
-            ReplyLayout::Command { .. } | ReplyLayout::Policy | ReplyLayout::Published => 1,
-            ReplyLayout::Bracketed { .. } => IDENTITY_VALUES + 1 + IDENTITY_VALUES,
-            ReplyLayout::Survey { values } => values.into(),
-            ReplyLayout::Check => IDENTITY_VALUES,
-        };
-        self.expected.pop_front_if(|_| self.values.len() == complete)?;
+        if self.values.len() != layout.value_count() {
+            return Incoming::Other;
+        }
+
+        self.expected.pop_front();
         self.answered += 1;
-        let (answer, with_source, is_same_server) = match layout {
-            ReplyLayout::Command { with_source } => (self.values.pop()?, with_source, true),
+        self.handle_reply(layout, link)
+    }
+
+    /// Consumes the values of a complete reply.
+    fn handle_reply(&mut self, layout: ReplyLayout, link: &Link<Tag>) -> Incoming {
+        match layout {
+            ReplyLayout::Command { with_source } => {
+                let value = self.values.remove(0);
+                self.handle_answer(&RawAnswer { value, was_by_hash: !with_source, is_same_server: true }, link)
+            }
             ReplyLayout::Bracketed { with_source } => {
-                (self.values.remove(IDENTITY_VALUES), with_source, self.confirm_server())
+                let value = self.values.remove(IDENTITY_VALUES);
+                let is_same_server = self.confirm_server();
+                self.handle_answer(&RawAnswer { value, was_by_hash: !with_source, is_same_server }, link)
             }
-            ReplyLayout::Survey { .. } => (Value::Array(std::mem::take(&mut self.values)), true, true),
-            ReplyLayout::Check => return (!self.confirm_server()).then_some(Incoming::OtherServer(None)),
-            ReplyLayout::Policy => return Some(Incoming::Evicts(Info(info_text(&self.values.pop()?).ok()?).evicts())),
+            ReplyLayout::Survey { .. } => {
+                let value = Value::Array(std::mem::take(&mut self.values));
+                self.handle_answer(&RawAnswer { value, was_by_hash: false, is_same_server: true }, link)
+            }
+            ReplyLayout::Check => {
+                let is_same_server = self.confirm_server();
+                if is_same_server { Incoming::Other } else { Incoming::OtherServer(None) }
+            }
+            ReplyLayout::Policy => match info_text(&self.values.remove(0)) {
+                Ok(text) => Incoming::Evicts(Info(text).evicts()),
+                // The policy only causes a warning, so the last known one stands if the server does not show it.
+                Err(_) => Incoming::Other,
+            },
             ReplyLayout::Published => {
-                // An error means that the publisher has stopped waiting, and has logged its timeout.
-                let _ = self.receipts.pop_front()?.send(publish::subscribers(self.values.pop()?));
-                return None;
+                let subscribers = publish::subscribers(self.values.remove(0));
+                if let Some(receipt) = self.receipts.pop_front() {
+                    // An error means that the publisher has stopped waiting, and has logged its timeout.
+                    let _ = receipt.send(subscribers);
+                }
+                Incoming::Other
             }
+        }
+    }
+
+    /// Matches an answer to the oldest request in `link`, which is then either done or resent.
+    fn handle_answer(&mut self, answer: &RawAnswer, link: &Link<Tag>) -> Incoming {
+        let Some((what, tag)) = link.oldest(self.id) else { return Incoming::Other };
+
+        let response = match self.retry_tag(what, tag, answer) {
+            Some(tag) => Response::Again(tag),
+            None => Response::Done(self.finish(what, &answer.value)),
         };
-        let (what, tag) = link.oldest(self.id)?;
-        let (response, detail) = match self.retry_tag(what, tag, with_source, &answer) {
-            Some(tag) => (Response::Again(tag), None),
-            None => self.finish(what, &answer),
+        if !answer.is_same_server {
+            return Incoming::OtherServer(Some(response));
+        }
+
+        let detail = match response {
+            Response::Done(Outcome::Failed(kind)) => {
+                Some(Arc::new(Failure::new(kind, script::error_detail(what, &answer.value))))
+            }
+            Response::Done(_) | Response::Again(_) => None,
         };
-        Some(if is_same_server { Incoming::Answer(response, detail) } else { Incoming::OtherServer(Some(response)) })
+        Incoming::Answer(response, detail)
     }
 
     /// Consumes the values of identity checks. Returns true if all of them show the server from the handshake.
     fn confirm_server(&mut self) -> bool {
         std::mem::take(&mut self.values).chunks(IDENTITY_VALUES).all(|check| {
             let [server, replication] = check else { return false };
-            let (Ok(server), Ok(replication)) = (info_text(server), info_text(replication)) else { return false };
+            let Ok(server) = info_text(server) else { return false };
+            let Ok(replication) = info_text(replication) else { return false };
             self.server.identity.confirm(&Info(server), &Info(replication))
         })
     }
 
     /// Returns the tag with which to resend a request, or `None` if the reply is final.
-    fn retry_tag(&mut self, what: &Operation, tag: &Tag, had_source: bool, answer: &Value) -> Option<Tag> {
-        let is_evalsha_rejected = !had_source && error::is_evalsha_rejected(answer);
-        if is_evalsha_rejected || !had_source && error::is_unknown_script(answer) {
-            self.can_use_evalsha &= !is_evalsha_rejected;
-            self.has_plain_script[what.op() as usize] = false;
+    fn retry_tag(&mut self, what: &Operation, tag: &Tag, answer: &RawAnswer) -> Option<Tag> {
+        let is_evalsha_rejected = answer.was_by_hash && error::is_evalsha_rejected(&answer.value);
+        if is_evalsha_rejected {
+            self.can_use_evalsha = false;
+        }
+
+        let is_uncached = answer.was_by_hash && error::is_unknown_script(&answer.value);
+        if is_evalsha_rejected || is_uncached {
+            let script = &mut self.scripts[what.op() as usize];
+            script.has_run_plain = false;
+
             // If thousands of locks get NOSCRIPT at once, only one of them needs to send the source.
-            let is_source_in_flight = self.last_eval_at[what.op() as usize] >= self.answered;
+            let is_source_in_flight = script.last_eval_at >= self.answered;
             return Some(Tag { with_source: !is_source_in_flight, ..tag.clone() });
         }
-        (!tag.may_mark && script::found_other_marker(what, answer)).then(|| Tag { may_mark: true, ..tag.clone() })
+
+        // The link resends this only if the identity checks have matched, so the script may then write the marker.
+        if !tag.may_mark && script::found_other_marker(what, &answer.value) {
+            return Some(Tag { may_mark: true, ..tag.clone() });
+        }
+
+        None
     }
 
-    fn finish(&mut self, what: &Operation, answer: &Value) -> (Response<Tag>, ErrorDetail) {
-        let outcome = if let Operation::Plain(step) = what {
-            self.has_plain_script[what.op() as usize] |= plain::is_script(step) && matches!(answer, Value::Int(_));
-            plain::outcome(step, self.server.run, answer)
-        } else {
-            script::outcome(what, answer)
-        };
-        self.may_count_subscribers &= !matches!(outcome, Outcome::Survey { subscribers: None, .. });
-        let Outcome::Failed(kind) = outcome else { return (Response::Done(outcome), None) };
-        (Response::Done(outcome), Some(Arc::new(Failure::new(kind, script::error_detail(what, answer)))))
+    /// Parses a final answer, and records what it shows about the server.
+    fn finish(&mut self, what: &Operation, answer: &Value) -> Outcome {
+        if let Operation::Plain(step) = what {
+            if plain::is_script(step) && matches!(answer, Value::Int(_)) {
+                self.scripts[what.op() as usize].has_run_plain = true;
+            }
+            return plain::outcome(step, self.server.run, answer);
+        }
+
+        let outcome = script::outcome(what, answer);
+        if matches!(outcome, Outcome::Survey { subscribers: None, .. }) {
+            self.may_count_subscribers = false;
+        }
+        outcome
     }
 }
 
