@@ -4,7 +4,12 @@
 //! means for a leadership.
 //!
 //! The `.lua` files are sent unchanged, with their comments. Error messages are mapped to commands through the line
-//! numbers of that same text.
+//! numbers of that same text. No script has a shebang, because a server that is out of memory rejects every `#!lua`
+//! script.
+//!
+//! A script blocks the server, and Lua is slower than the commands. Numbers therefore stay strings (arithmetic converts
+//! them), and the usual path defines no functions, which each run would have to create again. No command gets a Lua
+//! number: Redis 7.2.0 to 7.2.4 would store 1798200000000 as `1.7982e+12`.
 
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -31,38 +36,72 @@ impl Script {
     }
 }
 
+/// Joins Lua fragments into a script whose reply describes the lock (rule 1). The fragments share their locals, and
+/// each lists those that it reads and sets. The arguments are Lua expressions for these constants:
+///
+/// - `WHAT`: the operation.
+/// - `HELD`: the verdict if another owner holds the lock.
+/// - `OWNER`: the caller's owner value, or false.
+/// - `QUARANTINE`: the duration of a quarantine in milliseconds.
+/// - `TOLD`: the server identity from the client.
 macro_rules! script {
-    ($($part:expr),+) => {
-        LazyLock::new(|| Script::new(concat!($($part),+)))
+    (
+        what: $what:literal,
+        held: $held:literal,
+        owner: $owner:literal,
+        quarantine: $quarantine:literal,
+        told: $told:literal,
+        fragments: [$($fragment:literal),+],
+    ) => {
+        LazyLock::new(|| Script::new(concat!(
+            "local WHAT = ", $what, "\n",
+            "local HELD = ", $held, "\n",
+            "local OWNER = ", $owner, "\n",
+            "local QUARANTINE = ", $quarantine, "\n",
+            "local TOLD = ", $told, "\n",
+            include_str!("script/state.lua"),
+            include_str!("script/server.lua"),
+            include_str!("script/quarantine.lua"),
+            include_str!("script/verdict.lua"),
+            $(include_str!($fragment),)+
+            include_str!("script/answer.lua"),
+        )))
     };
 }
 
-static ACQUIRE: LazyLock<Script> = script!(
-    "local WHAT, HELD, OWNER, QUARANTINE, TOLD = 'acquire', 'held', ARGV[1], ARGV[4], ARGV[5]\n",
-    include_str!("script/prelude.lua"),
-    include_str!("script/acquire.lua"),
-    include_str!("script/answer.lua")
-);
-static EXTEND: LazyLock<Script> = script!(
-    "local WHAT, HELD, OWNER, QUARANTINE, TOLD = 'extend', 'lost-owner', ARGV[1], ARGV[4], ARGV[5]\n",
-    include_str!("script/prelude.lua"),
-    include_str!("script/extend.lua"),
-    include_str!("script/databases.lua"),
-    include_str!("script/answer.lua")
-);
-static CHECK: LazyLock<Script> = script!(
-    "local WHAT, HELD, OWNER, QUARANTINE, TOLD = 'look', 'seen', false, ARGV[1], ARGV[2]\n",
-    include_str!("script/prelude.lua"),
-    include_str!("script/check.lua"),
-    include_str!("script/answer.lua")
-);
-static OBSERVE: LazyLock<Script> = script!(
-    "local WHAT, HELD, OWNER, QUARANTINE, TOLD = 'observe', 'seen', false, ARGV[1], ARGV[2]\n",
-    include_str!("script/prelude.lua"),
-    include_str!("script/check.lua"),
-    include_str!("script/answer.lua")
-);
-static RELEASE: LazyLock<Script> = script!(include_str!("script/release.lua"));
+static ACQUIRE: LazyLock<Script> = script! {
+    what: "'acquire'",
+    held: "'held'",
+    owner: "ARGV[1]",
+    quarantine: "ARGV[4]",
+    told: "ARGV[5]",
+    fragments: ["script/acquire.lua"],
+};
+static EXTEND: LazyLock<Script> = script! {
+    what: "'extend'",
+    held: "'lost-owner'",
+    owner: "ARGV[1]",
+    quarantine: "ARGV[4]",
+    told: "ARGV[5]",
+    fragments: ["script/extend.lua", "script/databases.lua"],
+};
+static CHECK: LazyLock<Script> = script! {
+    what: "'look'",
+    held: "'seen'",
+    owner: "false",
+    quarantine: "ARGV[1]",
+    told: "ARGV[2]",
+    fragments: ["script/check.lua"],
+};
+static OBSERVE: LazyLock<Script> = script! {
+    what: "'observe'",
+    held: "'seen'",
+    owner: "false",
+    quarantine: "ARGV[1]",
+    told: "ARGV[2]",
+    fragments: ["script/check.lua"],
+};
+static RELEASE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("script/release.lua")));
 
 /// The handshake script, which tests if scripts run and may call INFO. It declares the lock's keys, so that a missing
 /// ACL permission or a cluster redirection is detected immediately.
@@ -149,7 +188,7 @@ impl Scripts {
     }
 
     /// Returns the script call for a request, or `None` for surveys and plain locks. `run_id` is the server's identity
-    /// if scripts may not call INFO, and otherwise empty or `?` (see `script/prelude.lua`).
+    /// if scripts may not call INFO, and otherwise empty or `?` (see `script/server.lua`).
     #[must_use]
     pub fn call<'a>(&'a self, what: &'a Operation, run_id: &'a str) -> Option<Call<'a>> {
         Some(Call { script: script_of(what)?, scripts: self, what, run_id })

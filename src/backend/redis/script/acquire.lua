@@ -1,6 +1,10 @@
 -- acquire (rule 4). ARGV: owner, ttl, token, quarantine, run_id, n, list.
-local asked_ttl, asked_token = ARGV[2], ARGV[3]
+-- Reads: OWNER, lock, state, holder, version, now.
+-- Reads and sets: verdict, owner, left, last_owner, grant, token, ttl.
+local asked_ttl = ARGV[2]
+local asked_token = ARGV[3]
 local asked_until = ('%.0f'):format(now + asked_ttl)
+
 if verdict then
   -- Another owner holds the lock, or the node is in quarantine.
 elseif holder then
@@ -15,18 +19,32 @@ elseif holder then
       grant = asked_token
     end
   end
-  verdict, owner, left, ttl = 'granted', OWNER, asked_ttl, asked_ttl
+
+  verdict = 'granted'
+  owner = OWNER
+  left = asked_ttl
+  ttl = asked_ttl
 elseif asked_token - token <= 0 then
   -- An equal token is rejected too: the attempt was already released here, and this request is late (rule 6).
   verdict = 'outdated'
 else
+  local node_count = ARGV[6]
+  local node_list = ARGV[7]
+
   -- Write the state first: if memory is full, this fails before anything has changed.
   redis.call('HSET', state, 'token', asked_token, 'grant', asked_token, 'owner', OWNER,
-    'until', asked_until, 'n', ARGV[6], 'list', ARGV[7])
+    'until', asked_until, 'n', node_count, 'list', node_list)
   if ttl ~= asked_ttl or version ~= '1' then redis.call('HSET', state, 'ttl', asked_ttl, 'v', '1') end
+
   if not redis.call('SET', lock, OWNER, 'NX', 'PX', asked_ttl) then
     return redis.error_reply('REDLEADER NOTATOMIC the key was set while the script ran')
   end
-  last_owner, token, grant = OWNER, asked_token, asked_token
-  verdict, owner, left, ttl = 'granted', OWNER, asked_ttl, asked_ttl
+
+  last_owner = OWNER
+  token = asked_token
+  grant = asked_token
+  verdict = 'granted'
+  owner = OWNER
+  left = asked_ttl
+  ttl = asked_ttl
 end

@@ -1,4 +1,8 @@
 -- Rule 1: the reply of every script except release. One string is faster to send and parse than ten values. The owner
 -- comes last and is truncated, because another program's value can have any content and size.
-return verdict .. ' ' .. quarantined .. ' ' .. (owner == last_owner and grant or '') .. ' ' .. left .. ' ' .. token .. ' ' .. over
-  .. ' ' .. ttl .. ' ' .. time_us .. ' ' .. short_run .. ' ' .. owner:sub(1, 512)
+-- Reads: last_owner, grant, and the locals in the reply. Sets nothing.
+local owner_token = owner == last_owner and grant or ''
+
+return verdict .. ' ' .. quarantined .. ' ' .. owner_token .. ' ' .. left
+  .. ' ' .. token .. ' ' .. over .. ' ' .. ttl
+  .. ' ' .. time_us .. ' ' .. short_run .. ' ' .. owner:sub(1, 512)
