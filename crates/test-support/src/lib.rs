@@ -52,6 +52,7 @@ mod rng;
 mod safety;
 mod server;
 mod setup;
+pub mod strace;
 mod temp;
 mod timers;
 pub mod tunnel;

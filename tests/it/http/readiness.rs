@@ -1,13 +1,13 @@
 //! The endpoints while the election itself fails: its loop hangs, its process is stopped, or its nodes send invalid
 //! replies.
 
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use test_support::strace::{FOREVER, block_thread, election_thread};
 use test_support::{
-    Answer, BRIEF, Call, Fake, OverlapMeter, Process, Replica, ReplicaOptions, Server, Servers, assert_safe, boot_ms,
+    Answer, BRIEF, Call, Fake, OverlapMeter, Replica, ReplicaOptions, Server, Servers, assert_safe, boot_ms,
     eventually, figure, let_time_pass, resp::Value, stays_true,
 };
 
@@ -15,31 +15,6 @@ const TTL: Duration = Duration::from_secs(1);
 
 fn options<S: AsRef<str>>(identity: &str, urls: &[S]) -> ReplicaOptions {
     ReplicaOptions::new("job", identity, urls).args(["--ttl", "1s", "--node-timeout", "200ms"])
-}
-
-/// Returns the ID of the process's thread with this name.
-fn thread_of(pid: u32, name: &str) -> String {
-    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap();
-    let mut threads = threads.map(|thread| thread.unwrap().path());
-    let found =
-        threads.find(|path| std::fs::read_to_string(path.join("comm")).is_ok_and(|comm| comm.trim_end() == name));
-    found.expect("the thread exists").file_name().unwrap().to_str().unwrap().to_owned()
-}
-
-/// Makes one thread of a process hang: a tracer stops it when it next waits for events.
-fn hang(thread: &str) -> Process {
-    let mut command = Command::new("strace");
-    command.args(["-q", "-p", thread, "-o", "/dev/null", "-e", "trace=epoll_wait,epoll_pwait,epoll_pwait2"]);
-    command.args(["-e", "inject=epoll_wait,epoll_pwait,epoll_pwait2:delay_enter=60s"]);
-    let tracer = Process::start("strace", command);
-    eventually("the tracer holds the thread", BRIEF, || {
-        assert!(tracer.ended().is_none(), "{:?}", tracer.stderr());
-        let status = std::fs::read_to_string(format!("/proc/{thread}/status")).ok()?;
-        let traced = status.lines().any(|line| line.starts_with("TracerPid:") && !line.ends_with("\t0"));
-        let stopped = status.lines().any(|line| line.starts_with("State:") && line.contains("tracing stop"));
-        (traced && stopped).then_some(())
-    });
-    tracer
 }
 
 /// Reported against another project: <https://github.com/cert-manager/cert-manager/pull/5962>
@@ -52,7 +27,7 @@ fn a_hung_loop_is_neither_alive_nor_ready_with_strace_as_root() {
     let other = options("b", &servers.urls()).start();
     let meter = OverlapMeter::of([&replica, &other]);
     let mut kept_open = replica.connect().unwrap();
-    let tracer = hang(&thread_of(replica.pid(), "elections"));
+    let tracer = block_thread(election_thread(replica.pid()), FOREVER);
     let hung = boot_ms();
     // There are no more extends, so the deadline is fixed.
     let until = replica.valid_until();

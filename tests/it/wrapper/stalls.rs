@@ -1,16 +1,15 @@
 //! A wrapper whose main thread is blocked, while its election's thread runs.
 
-use std::process::Command;
 use std::time::Duration;
 
+use test_support::strace::{FOREVER, block_thread};
 use test_support::witness::exists;
 use test_support::{
-    Checker, HttpConnection, Process, Replica, SOON, Servers, TempDir, Timers, assert_safe, boot_ms, eventually,
-    figure, stays_true, with_timers_from,
+    Checker, HttpConnection, Replica, SOON, Servers, Timers, assert_safe, boot_ms, eventually, figure, stays_true,
+    with_timers_from,
 };
 
 const BLOCKED: &str = "the main thread is blocked";
-const FOREVER: u64 = 600_000;
 
 fn start(timers: Timers, identity: &str, nodes: &Servers) -> Replica {
     let options = timers.replica("stalls", identity, &nodes.urls()).args(["--stop-timeout", "10m"]);
@@ -25,21 +24,6 @@ fn start_pair(timers: Timers, nodes: &Servers) -> [Replica; 2] {
     [leader, standby]
 }
 
-/// Delays the next wait of the main thread. Without `-f`, strace leaves the other threads alone.
-fn block_main_thread(replica: &Replica, milliseconds: u64) -> Process {
-    let directory = TempDir::new();
-    let trace = directory.write("trace", "");
-    let mut command = Command::new("strace");
-    let inject = format!("inject=/^epoll_p?wait:delay_enter={milliseconds}ms:when=1");
-    command.arg("-o").arg(&trace);
-    command.args(["-e", "trace=/^epoll_p?wait", "-e", &inject, "-p", &replica.pid().to_string()]);
-    let tracer = Process::start("strace", command);
-    // After strace has attached, the thread still works until its next wait, which strace logs as it delays it.
-    let is_waiting = || std::fs::read_to_string(&trace).unwrap().contains("epoll_");
-    eventually("strace delays the main thread", SOON, || is_waiting().then_some(()));
-    tracer
-}
-
 #[test]
 #[ignore = "needs root: make test"]
 fn a_standby_leads_within_two_ttls_even_during_a_step_down_with_strace_as_root() {
@@ -52,7 +36,7 @@ fn a_standby_leads_within_two_ttls_even_during_a_step_down_with_strace_as_root()
                 leader.term();
                 leader.wait_for_message("stopping program", 1, SOON);
             }
-            let _tracer = block_main_thread(&leader, FOREVER);
+            let _tracer = block_thread(leader.pid(), FOREVER);
             let blocked = boot_ms();
             let took = standby.wait_elected(1, SOON).at() - blocked;
             assert_safe!(!exists(child.try_into().unwrap()), "the standby leads while the old child runs");
@@ -70,7 +54,7 @@ fn a_blocked_standby_campaigns_only_when_it_runs_again_with_strace_as_root() {
     with_timers_from(2000, |timers| {
         let nodes = Servers::start(3);
         let [leader, standby] = start_pair(timers, &nodes);
-        let tracer = block_main_thread(&standby, FOREVER);
+        let tracer = block_thread(standby.pid(), FOREVER);
         standby.wait_for_message(BLOCKED, 1, SOON);
         leader.process().close_stdin();
         leader.wait_exit(SOON);
@@ -89,7 +73,7 @@ fn a_stall_of_half_a_ttl_costs_no_leadership_with_strace_as_root() {
         leader.wait_for_message("program started", 1, SOON);
         // Just before an extend, only a fortieth of the TTL would be left for the delays of a busy host.
         leader.wait_for_extend(SOON);
-        let _tracer = block_main_thread(&leader, timers.ttl / 2);
+        let _tracer = block_thread(leader.pid(), Duration::from_millis(timers.ttl / 2));
         let blocked = boot_ms();
         let mut probe = HttpConnection::connect(&leader.address(), SOON).unwrap();
         assert_eq!(probe.get("/readyz").unwrap().status, 200);
