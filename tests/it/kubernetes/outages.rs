@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use test_support::{
     Checker, FakeApiFault, FakeKubernetes, Replica, SOON, Servers, boot_ms, eventually, figure, let_time_pass,
-    percentile, stays_true,
+    longest_stall, measure_stalls, percentile, stays_true,
 };
 
 /// The recovery time after an outage: one request, the longest backoff, and a margin for a busy host.
 const RECOVERY: Duration = Duration::from_secs(20);
 const TIMING: [&str; 4] = ["--ttl", "3s", "--node-timeout", "600ms"];
+/// The extend interval of `TIMING`, plus the node timeout within which a request has to reach the node.
+const MAX_EXTEND_INTERVAL_MS: u64 = 750 + 600;
 const ALL_PUBLISHERS: [&str; 6] =
     ["--kube-label", "--kube-condition", "--kube-events", "--kube-deletion-cost", "--kube-lease", "web"];
 
@@ -43,6 +45,9 @@ fn leadership_is_unaffected_by_an_api_that_hangs_throttles_or_is_down_fake() {
     let a = start(&kubernetes, &nodes, "outage", "a", &ALL_PUBLISHERS);
     a.wait_elected(1, SOON);
     eventually("everything is published", SOON, || is_published(&a).then_some(()));
+
+    measure_stalls();
+    let began = boot_ms();
     let monitor = nodes[0].monitor();
     let before = kubernetes.count();
     // Keep changing the pod, so that there is always an update to send.
@@ -58,11 +63,15 @@ fn leadership_is_unaffected_by_an_api_that_hangs_throttles_or_is_down_fake() {
         let held = Duration::from_secs(5);
         stays_true(&format!("it leads under {api_fault:?}"), held, || a.leads());
     }
+
     let intervals = intervals(&monitor);
-    let p99 = percentile(&intervals, 99).unwrap();
-    figure("extends every 750 ms under an API that hangs, throttles, resets (fake)", &format!("p99 {p99:.0} ms"));
-    assert!(p99 < 750.0 * 5.0, "{intervals:?}");
+    let longest = percentile(&intervals, 100).unwrap();
+    let text = format!("at most {longest:.0} ms");
+    figure("extends every 750 ms under an API that hangs, throttles, resets (fake)", &text);
+    let stall = longest_stall(began, boot_ms());
+    assert!(longest <= (MAX_EXTEND_INTERVAL_MS + stall) as f64, "{intervals:?}, with a host stall of {stall} ms");
     assert_eq!(a.logged("elected").len(), 1);
+
     // Only the latest state is sent. Each of the two publishers has one request in flight, in addition to the watch.
     let sent = kubernetes.asked_from(before).len();
     figure("requests in 20 s of outages, two publishers with pending updates (fake)", &sent.to_string());
