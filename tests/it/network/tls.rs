@@ -1,4 +1,4 @@
-//! Ways to connect to nodes, with the real binary: TLS, Unix sockets, IPv6, ACL users and password rotation.
+//! Ways to connect to nodes, mostly with the real binary: TLS, Unix sockets, IPv6, ACL users and password rotation.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use crate::input::typed::quorum;
 use crate::tools::advice::assert_reason_everywhere;
+use redleader::redsync::Options;
+use redleader::{Node, Nodes, Redsync};
+use test_support::locker::wait;
 use test_support::{
     BRIEF, Certificates, Data, Flavour, Replica, ReplicaOptions, Server, ServerOptions, Servers, ShiftedClock, TempDir,
     eventually, run, stays_true,
@@ -55,6 +58,27 @@ fn assert_all_fail(replica: &Replica, count: usize, kind: &str, expected: &str) 
     assert_eq!(status, 503);
     assert!(reason.contains(&format!(": {kind} (")), "{reason}");
     assert!(replica.is_running());
+}
+
+#[test]
+#[ignore = "needs openssl: make test"]
+fn the_library_presents_the_certificate_files_of_a_node() {
+    let certificates = Certificates::generate();
+    let options = ServerOptions::new().tls(&certificates).args(["--tls-auth-clients", "yes"]);
+    let server = Server::start(Flavour::Redis70, options);
+    let node = || Node::new(&server.url()).unwrap().ca_file(certificates.ca()).timeout(BRIEF).connect_timeout(BRIEF);
+    let mutex_on = |node: Node| {
+        let redsync = Redsync::on(&Nodes::of([node]).unwrap()).unwrap();
+        redsync.mutex("job").with(Options::new().timeout_factor(1.0))
+    };
+
+    let mut anonymous = mutex_on(node());
+    let error = wait(anonymous.try_lock()).unwrap_err().to_string();
+    assert!(error.contains("(tls)"), "{error}");
+
+    let mut certified = mutex_on(node().certificate_files(certificates.client_cert(), certificates.client_key()));
+    wait(certified.try_lock()).unwrap();
+    assert_eq!(server.cli(&["GET", "job"]).text(), certified.value().unwrap());
 }
 
 #[test]
