@@ -1,10 +1,10 @@
 //! The gate admits requests only while the replica leads, and the release waits for them.
 
-use std::process::Command;
 use std::time::Duration;
 
+use test_support::strace::{FOREVER, block_thread, election_thread};
 use test_support::wait::within;
-use test_support::{Process, SOON, assert_safe, boot_ms, eventually};
+use test_support::{SOON, assert_safe, boot_ms, eventually};
 
 use crate::callers::{Post, connect, kept_connection};
 use crate::journal::{Journal, wait_for_start};
@@ -70,7 +70,7 @@ fn a_hung_election_admits_nothing_after_its_deadline_with_strace_as_root() {
     let kept = kept_connection(&a);
     // The standby keeps calling the hung replica, because it never becomes the holder itself.
     b.command(&["drain"]);
-    let _tracer = hang_election(a.sidecar.pid());
+    let _tracer = block_thread(election_thread(a.sidecar.pid()), FOREVER);
     let deadline = a.sidecar.valid_until();
     eventually("the deadline passes", SOON, || (boot_ms() > deadline).then_some(()));
     for mut late in [Post::send_on(kept, 0, 10), Post::send(&a), Post::send(&b)] {
@@ -79,25 +79,4 @@ fn a_hung_election_admits_nothing_after_its_deadline_with_strace_as_root() {
         assert_safe!(!is_admitted, "a request reached the app after the deadline: {response:?}");
         assert_eq!(response.status, 503);
     }
-}
-
-/// Stops only the election's thread, when it next waits for events, so that the proxy's thread keeps running.
-fn hang_election(pid: u32) -> Process {
-    let read = |thread: &std::path::Path, file| std::fs::read_to_string(thread.join(file)).unwrap_or_default();
-    let mut threads = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap().map(|thread| thread.unwrap().path());
-    let thread = threads.find(|thread| read(thread, "comm") == "elections\n").expect("the thread exists");
-    let mut command = Command::new("strace");
-    command.args([
-        "-q",
-        "-o",
-        "/dev/null",
-        "-e",
-        "trace=/^epoll_p?wait",
-        "-e",
-        "inject=/^epoll_p?wait:delay_enter=60s",
-    ]);
-    command.arg("-p").arg(thread.file_name().unwrap());
-    let tracer = Process::start("strace", command);
-    eventually("the tracer holds the thread", SOON, || read(&thread, "status").contains("tracing stop").then_some(()));
-    tracer
 }
