@@ -56,7 +56,12 @@ fn a_lone_replica_exits_after_one_ttl_and_with_1_if_its_app_has_exited_with_0() 
         let a = start_script(template, "a", &nodes.urls(), "exit 0");
         assert_eq!(a.sidecar.wait_exit(SOON), 1, "{protocol:?}");
         a.sidecar.wait_for_message("exiting without a successor", 1, SOON);
-        let took = exited_at(&a) - a.sidecar.wait_for_message("program ended", 1, SOON).at();
+        a.sidecar.wait_for_message("program ended", 1, SOON);
+
+        // The app exits at once, and only the line about its start has the replica's own time. This test may read the
+        // line about its end after the replica has begun to wait.
+        let started = a.sidecar.wait_for_message("program started", 1, SOON).number("boot_ms").unwrap();
+        let took = exited_at(&a) - started;
         assert!((template.ttl..template.ttl + ROUTING_DELAY).contains(&took), "{protocol:?}: {took} ms");
         assert_eq!(a.sidecar.logged("elected").len(), 1);
     }
