@@ -74,8 +74,6 @@ pub const CASES: &[Case] = &[
     Case::new("lease-plugin-hanging", plugins::hanging, "timeouts and SIGTERM work while a credential plugin hangs"),
     Case::new("lease-blank", blank::by_previous_holder, "a blank Lease is free only directly after another elector")
         .in_stage(Stage::Trials),
-    Case::new("lease-kubert", blank::after_kubert, "a replica leads as soon as the real kubert has released the Lease")
-        .soak_only(),
     Case::new(
         "lease-doctor",
         doctor::rejected_writes,

@@ -171,7 +171,7 @@ fn build(cluster: &Cluster) -> PathBuf {
 
 /// Builds a package, and returns the number of compiled crates. It moves the calling thread out of the cluster's
 /// network, which has no route to a registry.
-pub fn cargo_build(directory: &Path, target: &Path, options: &[&str]) -> usize {
+fn cargo_build(directory: &Path, target: &Path, options: &[&str]) -> usize {
     let parent = std::os::unix::process::parent_id();
     enter(Path::new(&format!("/proc/{parent}/ns/net"))).expect("the network in which the tests were started");
     let mut cargo = Command::new("nice");
