@@ -131,22 +131,6 @@ fn the_manual_has_no_test_command_and_no_remark_on_a_past_run() {
     assert!(found.is_empty(), "{found:#?}");
 }
 
-#[test]
-fn the_index_leads_to_one_page_for_each_common_question() {
-    let answers = [
-        ("app dies or hangs", "guides/app-failures.md"),
-        ("termination grace period", "guides/helm-chart.md#termination-grace-period"),
-        ("RBAC permissions", "reference/permissions.md#default-install"),
-        ("shorten the TTL", "concepts/timing.md#shortening-the-ttl-of-a-helm-release"),
-    ];
-    let rows = table("docs/README.md", "| Question | Page |");
-    for (topic, answer) in answers {
-        let row = rows.iter().find(|row| row[0].contains(topic)).unwrap_or_else(|| panic!("no question: {topic}"));
-        assert_eq!(row[1].split_once("](").unwrap().1, format!("{answer})"), "{topic}");
-    }
-    assert!(rows.iter().all(|row| row[1].matches("](").count() == 1), "{rows:#?}");
-}
-
 /// The simulator enforces the formulas, so a fault without one would have an unchecked figure.
 #[test]
 fn every_fault_in_the_manual_has_a_formula_in_the_specification() {

@@ -24,12 +24,14 @@ pub const CASES: &[Case] = &[
         "inject-pushgateway",
         adoption::pushgateway,
         "a running Pushgateway is adopted with its data, fails no request in a handover, and fails over when it hangs",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "inject-crashes",
         crashes::with_a_standby,
         "an app that starts only once in a container survives crashes and resignations, which the kubelet counts",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "inject-crashes-alone",
         crashes::without_a_standby,

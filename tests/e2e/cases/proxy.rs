@@ -25,7 +25,7 @@ pub const CASES: &[Case] = &[
         "proxy-lease-nodejs",
         |cluster| on_a_backend(cluster, LEASE, NodeJs),
         "no request to a Node.js server fails, runs twice or overlaps in a voluntary handover on a Lease",
-    ),
+    ).soak_only(),
     Case::new(
         "proxy-redis-nodejs",
         |cluster| on_a_backend(cluster, REDIS, NodeJs),

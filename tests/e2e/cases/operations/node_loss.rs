@@ -10,7 +10,7 @@ use crate::case::in_parallel;
 use crate::cases::events::{LOST, SURVIVOR, wait_for_node};
 use crate::cases::standard_alerts::{kube_state, replay};
 use crate::cluster::{Cluster, package, seconds_since};
-use crate::pod::name;
+use crate::pod::{condition, name};
 use crate::release::{LONG, Release};
 use crate::witness::Witness;
 use test_support::figures::figure;
@@ -43,13 +43,26 @@ fn place(cordoned: &str, releases: [(&Release<'_>, usize); 2], replicas: usize) 
     }
 }
 
+/// Installs a release while both Kubernetes nodes are cordoned, and waits until the scheduler has rejected its pods.
+fn install_unscheduled(release: &Release<'_>) {
+    release.install();
+    eventually("the Redis pods are unschedulable", LONG, || {
+        let pods = release.pods_of("node");
+        // After the API server outage of the previous stage, the scheduler can learn of the cordon late.
+        for placed in pods.iter().filter(|pod| pod["spec"]["nodeName"].is_string()) {
+            release.cluster.request("DELETE", &release.pod_path(&name(placed)), "");
+        }
+        (pods.iter().filter(|pod| condition(pod, "PodScheduled") == Some("False")).count() == 3).then_some(())
+    });
+}
+
 pub fn bundled(cluster: &Cluster) {
     let values = ["app.port=8080,replicas=0"];
     let releases = ["lost-one", "lost-two"].map(|name| Release::new(cluster, name, &values));
     let mut witnesses = releases.each_ref().map(|release| Witness::start(cluster, &release.name, "redleader"));
     let [one, two] = &releases;
     cluster.kubectl(&["cordon", LOST, SURVIVOR]);
-    in_parallel(&releases, |release| drop(release.install()));
+    in_parallel(&releases, install_unscheduled);
     place(SURVIVOR, [(one, 1), (two, 2)], 1);
     place(LOST, [(one, 3), (two, 3)], 3);
     cluster.kubectl(&["uncordon", LOST]);
