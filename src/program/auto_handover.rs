@@ -10,8 +10,7 @@ use std::sync::Arc;
 use tracing::{info, warn};
 
 use crate::backend::redis::node::NodeSettings;
-use crate::backend::redis::node::subscription::listing;
-use crate::backend::redis::replica_info::ReplicaInfo;
+use crate::backend::redis::node::subscription::listing::{self, Listing};
 use crate::clock;
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
@@ -44,8 +43,8 @@ impl AutoHandover {
                 continue;
             }
 
-            let replicas = match self.list().await {
-                Ok(replicas) => replicas,
+            let listing = match self.list().await {
+                Ok(listing) => listing,
                 Err(reason) => {
                     if !std::mem::replace(&mut has_warned, true) {
                         let hint = "`redleader replicas` shows the remedy; until then, use `redleader resign`";
@@ -58,7 +57,7 @@ impl AutoHandover {
 
             // A listing can take seconds, in which the app may have recovered, or the pod begun to terminate.
             let app = *conditions.borrow();
-            let Some(Handover { to, cause }) = machine.decide(self.situation(app), &replicas) else { continue };
+            let Some(Handover { to, cause }) = machine.decide(self.situation(app), &listing) else { continue };
             info!(%to, cause = cause.as_str(), "handing over to a ready standby");
             // An error means that the election has ended, which ends the process.
             if self.requests.send(Request::Yield { to: Some(to) }).await.is_err() {
@@ -73,13 +72,13 @@ impl AutoHandover {
     }
 
     /// Lists the replicas. Fails if no Redis node could be asked.
-    async fn list(&self) -> Result<Vec<ReplicaInfo>, String> {
+    async fn list(&self) -> Result<Listing, String> {
         let number = random::number().map_err(|err| err.to_string())?;
         let nodes = listing::reachable(&self.nodes, &self.watch.leadership());
         let listing = listing::list(&self.lock, &nodes, number).await;
         match listing.failures.first() {
             Some((node, failure)) if listing.failures.len() == nodes.len() => Err(format!("{node}: {}", failure.text)),
-            Some(_) | None => Ok(listing.replicas),
+            Some(_) | None => Ok(listing),
         }
     }
 }

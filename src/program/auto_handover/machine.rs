@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::backend::redis::node::subscription::listing::Listing;
 use crate::backend::redis::replica_info::ReplicaInfo;
 use crate::clock::Moment;
 use crate::program::app_health::readiness::{AppCondition, AppReadiness};
@@ -13,6 +14,9 @@ use redleader_core::name::Identity;
 const SERVES_BEFORE_ROLLOUT: Duration = Duration::from_secs(30);
 /// The shortest interval between two listings.
 const LIST_EVERY: Duration = Duration::from_secs(3);
+/// The number of incomplete listings in a row that justify a handover for a rollout. The silent process may be a ready
+/// standby of this revision that was slow once, but also a dead subscriber that never answers.
+const INCOMPLETE_LISTINGS: u32 = 3;
 
 /// The settings that the decision depends on.
 #[derive(Clone, Debug)]
@@ -64,11 +68,13 @@ pub(super) struct Handover {
 pub(super) struct Machine {
     rules: Rules,
     next_listing: Moment,
+    /// The number of consecutive listings that called for a handover in a rollout, but lacked an answer.
+    incomplete_listings: u32,
 }
 
 impl Machine {
     pub(super) fn new(rules: Rules) -> Self {
-        Self { rules, next_listing: Moment::default() }
+        Self { rules, next_listing: Moment::default(), incomplete_listings: 0 }
     }
 
     /// Returns true if the caller should list the replicas now, and pass them to [`Machine::decide`].
@@ -80,8 +86,19 @@ impl Machine {
         true
     }
 
-    /// Returns the handover that is due with these replicas, if any.
-    pub(super) fn decide(&self, situation: Situation, replicas: &[ReplicaInfo]) -> Option<Handover> {
+    /// Returns the handover that is due after this listing, if any.
+    pub(super) fn decide(&mut self, situation: Situation, listing: &Listing) -> Option<Handover> {
+        let in_a_row = std::mem::take(&mut self.incomplete_listings) + 1;
+        let handover = self.choose(situation, &listing.replicas)?;
+        if handover.cause == Cause::Rollout && listing.unanswered > 0 && in_a_row < INCOMPLETE_LISTINGS {
+            self.incomplete_listings = in_a_row;
+            return None;
+        }
+        Some(handover)
+    }
+
+    /// Returns the handover that would be due if these were all replicas.
+    fn choose(&self, situation: Situation, replicas: &[ReplicaInfo]) -> Option<Handover> {
         let cause = self.possible_cause(situation)?;
         let mut standbys: Vec<&ReplicaInfo> =
             replicas.iter().filter(|replica| replica.ready && replica.role == State::Standby.as_str()).collect();
@@ -167,7 +184,7 @@ mod tests {
             for (situation, expected) in [(situation, expected), (ending, None), (stepping_down, None)] {
                 let mut machine = machine(revision);
                 assert_eq!(machine.begin_listing(situation), expected.is_some(), "{situation:?}");
-                let handover = machine.decide(situation, &[standby("b", "medium", "new")]);
+                let handover = machine.choose(situation, &[standby("b", "medium", "new")]);
                 assert_eq!(handover.map(|handover| handover.cause), expected, "{situation:?}");
             }
         }
@@ -191,9 +208,27 @@ mod tests {
             (ProbeFailed, vec![old(), standby("b", "high", "")], Some("b")),
             (ProbeFailed, vec![unready(new()), unready(old())], None),
         ] {
-            let handover = machine(Some("old")).decide(leader(500, readiness, 500), &replicas);
+            let handover = machine(Some("old")).choose(leader(500, readiness, 500), &replicas);
             assert_eq!(handover.as_ref().map(|handover| handover.to.as_str()), expected, "{replicas:?}");
         }
+    }
+
+    #[test]
+    fn a_standby_that_is_silent_once_causes_no_handover_and_a_dead_one_prevents_none() {
+        let listing = |revisions: &[&str], unanswered| {
+            let replicas = revisions.iter().map(|revision| standby(revision, "medium", revision)).collect();
+            Listing { replicas, unanswered, ..Listing::default() }
+        };
+        let complete = listing(&["new", "old"], 0);
+        let incomplete = listing(&["new"], 1);
+        let mut machine = machine(Some("old"));
+        let mut hands_over = |readiness, listing| machine.decide(leader(500, readiness, 500), listing).is_some();
+
+        let listings = [&incomplete, &incomplete, &complete, &incomplete, &incomplete, &incomplete];
+        assert_eq!(listings.map(|listing| hands_over(Ready, listing)), [false, false, false, false, false, true]);
+        assert!(hands_over(ProbeFailed, &incomplete));
+        let only_new = listing(&["new"], 0);
+        assert!(hands_over(Ready, &only_new));
     }
 
     #[test]

@@ -212,8 +212,8 @@ pub struct AppArgs {
     /// The app's readiness probe as JSON, which `--app-detect` runs if it cannot read the pod's status.
     ///
     /// It must be an httpGet or tcpSocket probe, such as {"httpGet":{"port":8080,"path":"/ready"},"periodSeconds":2}.
-    /// While it fails, other replicas go first. On Redis nodes, a leader that has led for `--app-grace` then hands over
-    /// to a ready standby. See docs/guides/sidecar.md.
+    /// While it fails, other replicas go first, unless `--app-ready` decides that. On Redis nodes, a leader that has led
+    /// for `--app-grace` then hands over to a ready standby. See docs/guides/sidecar.md.
     #[arg(long, value_name = "PROBE", env = "REDLEADER_APP_READINESS_PROBE", hide_env_values = true)]
     pub app_readiness_probe: Option<String>,
     /// The app's startup probe as JSON, which has to pass before `--app-readiness-probe` after each start of the app.

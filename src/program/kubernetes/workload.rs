@@ -235,7 +235,7 @@ impl Workload {
         }
 
         if workload.awaits_handover() {
-            let resign = format!("kubectl exec {holder} -c redleader -- /redleader resign");
+            let resign = format!("kubectl -n {} exec {holder} -c redleader -- /redleader resign", api.namespace());
             found.reason += &format!("; if a new pod's app is ready and no handover follows, run `{resign}`");
         }
         found
