@@ -25,9 +25,10 @@ help:
 	@echo "make faults    Inject random faults into real processes; SEED=7 replays one schedule, BASE=7 a whole run"
 	@echo "make fuzz      Run one fuzz target, such as TARGET=url (needs nightly Rust and cargo-fuzz)"
 
+# The build is faster without debug information and incremental state, and with huge pages for the compiler.
 demo:
 	scripts/setup --demo
-	cargo run -p redleader -- demo
+	CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 _RJEM_MALLOC_CONF=thp:always cargo run -p redleader -- demo
 
 check:
 	@scripts/test check
