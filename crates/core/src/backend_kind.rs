@@ -21,8 +21,8 @@ impl BackendKind {
 
     /// Returns the kind of backend that has these nodes.
     ///
-    /// Node names are all that the `/leader` JSON reports about the backend. A Redis node is named by its address, and
-    /// a Lease `lease NAMESPACE/NAME`.
+    /// This is only for messages about the `/leader` JSON and `Leadership`, whose released fields say nothing else
+    /// about the backend. A Redis node is named by its address, and a Lease `lease NAMESPACE/NAME`.
     #[must_use]
     pub fn of<'a>(nodes: impl IntoIterator<Item = &'a str>) -> Self {
         if nodes.into_iter().any(|node| node.starts_with(LEASE_PREFIX)) { Self::Lease } else { Self::Redis }

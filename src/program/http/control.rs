@@ -21,7 +21,7 @@ use thiserror::Error;
 use super::endpoints::{Endpoints, leader, read};
 use super::response::line;
 use crate::backend::redis::node::NodeSettings;
-use crate::backend::redis::node::subscription::roll_call;
+use crate::backend::redis::node::subscription::{listing, roll_call};
 use crate::driver::requests::NotTaken;
 use crate::input::{duration, user_text};
 use redleader_core::event::StepDown;
@@ -189,9 +189,9 @@ async fn resign(
 /// Returns the rejection message if the successor is definitely not running.
 async fn unknown_successor(endpoints: &Endpoints, nodes: &[NodeSettings], to: &Identity) -> Option<String> {
     let leadership = endpoints.watch.leadership();
-    let up = nodes.iter().zip(&leadership.nodes).filter(|(_, view)| view.up);
+    let mut up = listing::reachable(nodes, &leadership);
     // Querying one quorum is enough, because any two quorums share a node.
-    let up: Vec<&NodeSettings> = up.map(|(node, _)| node).take(leadership.quorum).collect();
+    up.truncate(leadership.quorum);
     let all = roll_call::identities_if_absent(to, &endpoints.reporter.replica().lock, &up).await?;
     let more = if all.len() > MAX_NAMED { format!(" and {} more", all.len() - MAX_NAMED) } else { String::new() };
     let named = all.into_iter().take(MAX_NAMED).collect::<Vec<_>>().join(", ");

@@ -22,7 +22,7 @@ const MAX_LISTENERS: usize = 100;
 pub(crate) async fn identities_if_absent(
     wanted: &Identity,
     lock: &LockName,
-    nodes: &[&NodeSettings],
+    nodes: &[NodeSettings],
 ) -> Option<BTreeSet<String>> {
     let calls = async {
         let mut all = BTreeSet::new();
