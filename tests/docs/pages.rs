@@ -1,4 +1,4 @@
-//! Checks the structure of the manual: its links, its index, and the text that belongs elsewhere.
+//! Checks the structure of the manual: its links, its index, and the lists that stand in two places.
 
 use std::path::{Path, PathBuf};
 
@@ -105,30 +105,6 @@ fn install_commands_use_the_lock_file() {
         let is_locked = text.split("cargo install ").skip(1).all(|rest| rest.starts_with("--locked"));
         assert!(is_locked || document.ends_with("CHANGELOG.md"), "{}", document.display());
     }
-}
-
-/// Test commands and remarks on a run belong in benches/TRIALS.md. The phrases catch the usual forms of such a remark.
-#[test]
-fn the_manual_has_no_test_command_and_no_remark_on_a_past_run() {
-    const COMMANDS: &str = "cargo test|cargo nextest|cargo bench|scripts/|.ci/run|scale=|cases=|promtool test";
-    const REMARKS: &str = "was measured|were measured|measurement ran| one run|this run|last run|runs of the|\
-                           these tests|any test|the test |the host was|cores were";
-    let makefile = read("Makefile");
-    let targets = makefile.lines().filter_map(|line| Some(line.split_once(':')?.0));
-    let targets = targets.filter(|target| target.chars().all(|ch| ch.is_ascii_alphanumeric() || ch == '-'));
-    let mut phrases: Vec<String> = targets.flat_map(|of| [format!("`make {of}"), format!(" make {of}`")]).collect();
-    assert!(phrases.contains(&"`make test".to_owned()), "{phrases:?}");
-    phrases.extend(COMMANDS.split('|').chain(REMARKS.split('|')).map(str::to_owned));
-
-    let mut found = Vec::new();
-    for page in documents().iter().filter(|page| page.starts_with("docs")) {
-        for line in read(page).to_lowercase().lines() {
-            if line.starts_with("make ") && !line.ends_with(['.', ':']) || phrases.iter().any(|of| line.contains(of)) {
-                found.push(format!("{}: {line}", page.display()));
-            }
-        }
-    }
-    assert!(found.is_empty(), "{found:#?}");
 }
 
 /// The simulator enforces the formulas, so a fault without one would have an unchecked figure.

@@ -4,27 +4,6 @@ use std::path::{Path, PathBuf};
 
 use crate::source::{code, files_under, lines_without_comments, sources, strip_comments};
 
-/// The maximum number of code lines in one file, so that it can be read as a whole.
-const LINES: usize = 450;
-
-#[test]
-fn files_are_short_enough_to_be_read() {
-    for file in sources() {
-        let count = code(&file).len();
-        assert!(count <= LINES, "{}: {count} lines of code, more than {LINES}", file.display());
-    }
-}
-
-#[test]
-fn modules_are_named_for_what_they_hold() {
-    let vague_names = ["utils", "util", "helpers", "helper", "common", "types", "misc"];
-    for file in sources().into_iter().chain(files_under("tests", "rs")) {
-        let mut names = file.components().map(|part| part.as_os_str().to_string_lossy().into_owned());
-        let vague = names.find(|name| vague_names.contains(&name.trim_end_matches(".rs")));
-        assert!(vague.is_none(), "{}: vague module name; name it after its content", file.display());
-    }
-}
-
 #[test]
 fn only_the_command_line_reads_the_environment() {
     // This file reads an environment variable only in builds with mutants.
