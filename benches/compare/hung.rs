@@ -37,7 +37,7 @@ pub fn measure() -> Text {
     }
     let body = format!(
         "\
-An election and the library's `Mutex` run on 3 nodes, as in [Lock latency](#lock-latency).
+An election and the library's `Mutex` run on 3 nodes, as in the part `rounds`.
 One node is paused or resumed after each window, so both columns cover the same period.
 While it is paused, a quorum needs both remaining nodes instead of the fastest two of three.
 Times are milliseconds.

@@ -29,18 +29,23 @@ mod side;
 mod window;
 mod wrk;
 
-/// A part of the page: its name on the command line, and the function that measures it.
+/// A benchmark: its name on the command line, and the function that measures it.
 type Part = (&'static str, fn() -> page::Text);
 
-const PARTS: [Part; 11] = [
+/// The sections of the page.
+const PUBLISHED: [Part; 6] = [
     ("rounds", rounds::nearby),
     ("far", rounds::far_or_broken),
-    ("hung", hung::measure),
     ("crowd", crowd::measure),
     ("leases", leases::measure),
     ("many", many::measure),
-    ("readyz", readyz::measure),
     ("proxy", proxy::measure),
+];
+
+/// These compare redleader with itself or its last release to find regressions, so their results are only printed.
+const PRINTED: [Part; 5] = [
+    ("hung", hung::measure),
+    ("readyz", readyz::measure),
     ("proxy-tcp", proxy_tcp::measure),
     ("release", release::measure),
     ("release-scripts", scripts::measure),
@@ -49,12 +54,18 @@ const PARTS: [Part; 11] = [
 fn main() {
     // Ignore the arguments that `cargo bench` adds for the standard harness.
     let wanted: Vec<String> = std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
-    let is_known = |word: &String| PARTS.iter().any(|(name, _)| name == word);
-    if let Some(unknown) = wanted.iter().find(|word| !is_known(word)) {
-        panic!("no part is called {unknown}: {:?}", PARTS.map(|(name, _)| name));
+    let names: Vec<&str> = PUBLISHED.iter().chain(&PRINTED).map(|(name, _)| *name).collect();
+    if let Some(unknown) = wanted.iter().find(|word| !names.contains(&word.as_str())) {
+        panic!("no part is called {unknown}: {names:?}");
     }
-    for (name, measure) in PARTS.iter().filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|word| word == name))
-    {
-        page::write(name, &measure());
+
+    let is_wanted = |(name, _): &Part| wanted.is_empty() || wanted.iter().any(|word| word == name);
+    for (name, measure) in PUBLISHED.into_iter().filter(is_wanted) {
+        let text = measure();
+        text.print();
+        page::write(name, &text);
+    }
+    for (_, measure) in PRINTED.into_iter().filter(is_wanted) {
+        measure().print();
     }
 }

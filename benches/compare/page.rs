@@ -27,6 +27,12 @@ pub struct Text {
     pub body: String,
 }
 
+impl Text {
+    pub fn print(&self) {
+        println!("{}: {}\n\n{}", self.title, self.headline, self.body);
+    }
+}
+
 /// Replaces or adds one section and its headline.
 pub fn write(name: &str, text: &Text) {
     let Text { title, headline, body } = text;
@@ -39,7 +45,6 @@ pub fn write(name: &str, text: &Text) {
     let sections = upsert(sections.collect(), title, format!("{title}\n\n{body}\n{}", measured(name)));
     let page = format!("{HEAD}\n{}\n{METHOD}\n## {}\n", headlines.join("\n"), sections.join("\n\n## "));
     std::fs::write(PATH, page).unwrap();
-    println!("{headline}\n\n{body}");
 }
 
 /// Replaces the entry that starts with `beginning`, or appends `new`.

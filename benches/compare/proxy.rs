@@ -174,7 +174,8 @@ pub fn measure() -> Text {
     let sidecars = [&leader, &standby, &last_leader, &last_standby];
     let elections = sidecars.map(|sidecar| sidecar.replica.logged("elected").len());
     assert_eq!(elections, [1, 0, 1, 0], "the leader changed during the measurement");
-    Text { title: "Comparison with HAProxy", headline: headline(&pairs[0]), body: body(&direct, &pairs, &last_release) }
+    println!("{}", against_last_release(&pairs[STANDBY][0], &last_release));
+    Text { title: "Comparison with HAProxy", headline: headline(&pairs[0]), body: body(&direct, &pairs) }
 }
 
 fn headline([ours, theirs]: &[Contender; 2]) -> String {
@@ -215,7 +216,7 @@ fn against_last_release(ours: &Contender, last: &Contender) -> String {
     table(&["path", "redleader", &format!("redleader {}", Released::newest().name), "ratio"], &[line])
 }
 
-fn body(direct: &Contender, pairs: &[[Contender; 2]], last_release: &Contender) -> String {
+fn body(direct: &Contender, pairs: &[[Contender; 2]]) -> String {
     let [our_cores, their_cores] = pairs[0].each_ref().map(|contender| contender.median(|run| run.cores));
     format!(
         "\
@@ -241,9 +242,6 @@ In the first row, redleader uses {our_cores:.2} cores and HAProxy {their_cores:.
 A proxy that uses much less than one core is limited by wrk and the app.
 
 {throughput}
-The newest release took its turn in the same runs:
-
-{last_release}
 ### Added latency
 
 The table shows the p50 latency in µs with one connection, minus the latency without a proxy ({direct_us:.0} µs).
@@ -263,7 +261,6 @@ The table shows the user and system time of the proxy processes in µs per reque
         direct_rate = direct.median(|run| run.per_second),
         direct_us = direct.median(|run| run.latency_us),
         throughput = compared(pairs, |run| run.per_second),
-        last_release = against_last_release(&pairs[STANDBY][0], last_release),
         latency = compared(pairs, |run| run.latency_us),
         cpu = compared(pairs, |run| run.cpu_us),
     )

@@ -60,21 +60,15 @@ Times are milliseconds.
 }
 
 pub fn far_or_broken() -> Text {
-    let mut rows = Vec::new();
     let own = proxy_alone(&Server::start(Flavour::Redis70, ServerOptions::new()));
-    for count in [3, 5] {
-        let mut servers = Servers::of(Flavour::Redis70, count);
-        learn(&servers.addresses());
-        for state in [Nodes::Healthy, Nodes::OneHung, Nodes::OneDead] {
-            // The cost of a failed node does not depend on the number of nodes.
-            let is_repeated = count == 5 && state != Nodes::Healthy && scale().pick(true, false);
-            let distances = if is_repeated { vec![0] } else { vec![0, 1, 20] };
-            for away in distances.into_iter().filter(|away| *away > 0 || state != Nodes::Healthy) {
-                println!("{count} nodes, {state:?}, {away} ms away");
-                rows.push(row(&mut servers, state, away));
-            }
-        }
-    }
+    let mut servers = Servers::of(Flavour::Redis70, 3);
+    learn(&servers.addresses());
+    // The dead node is not restarted, so its row is the last.
+    let cases = [(Nodes::Healthy, 1), (Nodes::Healthy, 20), (Nodes::OneHung, 0), (Nodes::OneDead, 0)];
+    let rows = cases.map(|(state, away)| {
+        println!("{state:?}, {away} ms away");
+        row(&mut servers, state, away)
+    });
     let body = format!(
         "\
 The contenders and settings are the same as in [Lock latency](#lock-latency).
