@@ -20,106 +20,101 @@ enum Test {
 use Test::{Processes, World};
 
 const WRAPPER: Test = Processes("timing/wrapper.rs", "each_wrapper_fault_stays_within_its_gap");
-const EXPIRES: &str = "When the lock expires";
+const EXPIRES: &str = "TTL (8 s)";
 
 /// The first and the last column of each row. A change of a page needs the same change here, and in the bound of the
-/// row's test.
+/// row's test, which adds the acquisition time. A row with two tests is listed twice.
 #[rustfmt::skip]
 const ROWS: &[(&str, &str, Test)] = &[
-    ("The process wrapper alone dies, under a shell, cron or runit.", "Immediately", WRAPPER),
+    ("The wrapper dies under a shell, cron or runit, alone or with the watchdog.", "0 s", WRAPPER),
     ("The wrapper's whole systemd unit dies.",
-        "Immediately, with [the documented unit](../guides/systemd-and-cron.md#running-a-systemd-service)",
+        "0 s with [the documented unit](../guides/systemd-and-cron.md#running-a-systemd-service)",
         Processes("it/crash/proof.rs", "release_lock_in_the_control_subgroup_checks_the_whole_unit_as_root")),
-    ("The container dies, and the wrapper is its PID 1.", "When the container has restarted",
-        World(worlds::container_restart)),
+    ("The container dies, and the wrapper is its PID 1.", "The restart time", World(worlds::container_restart)),
     ("The wrapper dies under dumb-init, `docker run --init` or pm2.", EXPIRES, World(worlds::crash)),
-    ("The sidecar panics.", "Immediately",
+    ("The sidecar panics.", "0 s",
         Processes("it/crash/sidecar.rs",
             "a_sidecar_recovers_from_a_panic_in_the_same_process_unless_it_has_just_started")),
-    ("The sidecar gets SIGKILL or is OOM-killed.", "When the sidecar has restarted", World(worlds::sidecar_restart)),
+    ("The sidecar gets SIGKILL or is OOM-killed.", "The restart time", World(worlds::sidecar_restart)),
     ("The sidecar dies in its first minute as leader.", EXPIRES, World(worlds::early_sidecar_crash)),
     ("The sidecar dies again within 10 minutes, so the kubelet delays its restart.", EXPIRES, World(worlds::crash)),
-    ("A Rust program that uses the library has a panic that unwinds `main`.", "Immediately, as in a handover",
+    ("A Rust program that uses the library dies.", "TTL (8 s), or 0 s if a panic unwinds `main`",
         Processes("it/crash/sidecar.rs", "a_panic_of_a_rust_program_waits_for_the_release")),
-    ("A Rust program that uses the library dies in any other way.", EXPIRES, World(worlds::crash)),
-    ("The host or Kubernetes node is lost.", EXPIRES, World(worlds::crash)),
+    ("A Rust program that uses the library dies.", "TTL (8 s), or 0 s if a panic unwinds `main`", World(worlds::crash)),
+    ("The leader's host or Kubernetes node is lost.", EXPIRES, World(worlds::crash)),
     ("The leader gets SIGTERM, or resigns.",
-        "Acquisition, after any [reported validity](docs/concepts/protocol.md#validity-reported-to-apps) and, for \
-         `resign`, the handover delay", World(worlds::step_down)),
-    ("The release notification is lost, or the Redis user has no ACL permission for the lock's channel.",
-        "0.6 × TTL + acquisition", World(worlds::lost_notification)),
-    ("The release reaches no quorum.", "TTL + acquisition", World(worlds::lost_release)),
-    ("The sidecar dies and restarts.", "Restart + acquisition", World(worlds::sidecar_restart)),
-    ("The sidecar dies soon after its election.", "TTL + acquisition", World(worlds::early_sidecar_crash)),
-    ("The leader or its host dies.", "TTL + acquisition", World(worlds::crash)),
-    ("The leader is stopped or suspended.", "TTL + acquisition", World(worlds::stopped_leader)),
-    ("The leader's election loop hangs.", "TTL + acquisition", World(worlds::hung_loop)),
+        "Any [reported validity](protocol.md#validity-reported-to-apps) (up to 7.2 s) and, for `resign`, the \
+         handover delay", World(worlds::step_down)),
+    ("The release notification is lost, or the ACL forbids it.", "0.6 × TTL (4.8 s)", World(worlds::lost_notification)),
+    ("The release reaches no quorum.", EXPIRES, World(worlds::lost_release)),
+    ("The leader is stopped or suspended.", EXPIRES, World(worlds::stopped_leader)),
+    ("The leader's election loop hangs.", EXPIRES, World(worlds::hung_loop)),
     ("The leader is partitioned.",
-        "Grace + margin × TTL + node timeout + acquisition; one extend interval more if only the replies to an \
-         extend are lost", World(worlds::partitioned_leader)),
+        "Grace + margin × TTL + node timeout (2.2 s); one extend interval more if only replies are lost",
+        World(worlds::partitioned_leader)),
     ("The leader's app is unhealthy.",
-        "Handover delay or validity, + acquisition, after [detection](docs/guides/app-failures.md#health-check)",
+        "Handover delay or reported validity, after [detection](../guides/app-failures.md#health-check)",
         World(worlds::unhealthy_app)),
     ("All apps are unhealthy.",
-        "`--app-grace` + 0.6 × TTL + acquisition; then 0.75 × TTL + acquisition after each `--app-grace`; the \
-         handover delay adds to both", World(worlds::all_apps_unhealthy)),
+        "`--app-grace` + 0.6 × TTL (65 s); then an unhealthy replica leads, and pauses for 0.75 × TTL (6 s) after \
+         each `--app-grace`; the handover delay adds to both", World(worlds::all_apps_unhealthy)),
     ("A replica's wall clock is stepped.", "None",
         Processes("it/protocol/own_clocks.rs", "setting_the_wall_clock_of_a_leader_has_no_effect")),
     ("Nothing reads stderr.", "None",
         Processes("it/monitoring/log_readers.rs", "dropped_lines_are_counted_and_reported_once_the_log_is_read")),
     ("The leadership file is not writable.", "None",
         Processes("it/http/leadership_file.rs", "a_missing_directory_causes_a_warning_and_no_step_down")),
-    ("A plain Redsync client holds the lock.",
-        "Until its key expires, + acquisition; or until it unlocks, + 0.6 × TTL + acquisition",
+    ("A plain Redsync client holds the lock.", "Until its key expires; or until it unlocks, + 0.6 × TTL (4.8 s)",
         World(worlds::redsync_holder)),
-    ("The child exits or is killed.", "Acquisition", WRAPPER),
-    ("The child ignores its stop signal.", "Stop timeout + acquisition", WRAPPER),
-    ("The wrapper is killed, alone or with the watchdog.", "Acquisition", WRAPPER),
-    ("The wrapper is stopped or hangs.", "TTL + acquisition", WRAPPER),
-    ("Only the wrapper's main thread is blocked.", "2 × TTL + acquisition",
+    ("The child exits or is killed.", "0 s", WRAPPER),
+    ("The child ignores its stop signal.", "Stop timeout (10 s)", WRAPPER),
+    ("The wrapper is stopped or hangs.", EXPIRES, WRAPPER),
+    ("Only the wrapper's main thread is blocked.", "2 × TTL (16 s)",
         Processes("it/wrapper/stalls.rs",
             "a_standby_leads_within_two_ttls_even_during_a_step_down_with_strace_as_root")),
-    ("The watchdog is killed or stopped.", "Acquisition", WRAPPER),
-    ("A process survives SIGKILL.", "Until the process has exited, + acquisition", World(worlds::surviving_process)),
-    ("`--on-elected` fails or times out.", "Acquisition", WRAPPER),
+    ("The watchdog is killed or stopped.", "0 s", WRAPPER),
+    ("A process survives SIGKILL.", "Until the process has exited", World(worlds::surviving_process)),
+    ("`--on-elected` fails or times out.", "0 s", WRAPPER),
     ("A minority of the Redis nodes fails in any way.", "None", World(worlds::minority_fails)),
-    ("No quorum is available.", "Until a quorum is back, + reconnection + acquisition", World(worlds::no_quorum)),
-    ("A quorum has reached its connection limit.", "Until connections are available, + reconnection + acquisition",
-        World(worlds::connection_limit)),
+    ("No quorum is available.", "The outage + [reconnection](../../SPECIFICATION.md#reconnection-time) (2 s)",
+        World(worlds::no_quorum)),
+    ("A quorum has reached its connection limit.", "The outage + reconnection (2 s)", World(worlds::connection_limit)),
     ("Connections are closed, reset or silently dropped.", "None while a quorum is reachable",
         World(worlds::lost_connections)),
     ("Messages are lost, delayed or reordered.", "None while a quorum replies", World(worlds::lossy_network)),
     ("One node restarts or is flushed.", "None", World(worlds::one_node_loses_data)),
-    ("A majority restarts or is flushed within one quarantine.", "Downtime + reconnection + quarantine + acquisition",
-        World(worlds::majority_loses_data)),
-    ("A majority loses a key with [a longer TTL](#rule-21-quarantine-length), such as a stray key \
-     that `FLUSHALL` removes.",
-        "0.6 × TTL + (1 + margin) × that TTL + acquisition; another program's key counts as at most 10 × TTL",
+    ("A majority restarts or is flushed within one quarantine.",
+        "Downtime + reconnection + quarantine (downtime + 10.8 s)", World(worlds::majority_loses_data)),
+    ("A majority loses a key with [a longer TTL](#rule-21-quarantine-length), such as a stray key that \
+         `FLUSHALL` removes.", "0.6 × TTL + (1 + margin) × the recorded TTL (up to 93 s for a stray key)",
         World(worlds::long_key_is_flushed)),
-    ("The lock name is new.", "Quarantine + acquisition", World(worlds::new_lock)),
+    ("The lock name is new.", "Quarantine (8.8 s)", World(worlds::new_lock)),
     ("One node fails over, and its old primary no longer responds.",
-        "None; with a single Redis node, quarantine + extend interval + acquisition", World(worlds::failover)),
+        "None; with a single Redis node, quarantine + extend interval (10.8 s)", World(worlds::failover)),
     ("One node is demoted and promoted again.",
-        "None; with a single Redis node, until its promotion, + quarantine + 0.6 × TTL + acquisition",
-        World(worlds::demotion)),
+        "None; with a single node, until its promotion, + quarantine + 0.6 × TTL (13.6 s)", World(worlds::demotion)),
     ("A node gains or loses Redis replicas.", "None",
         Processes("it/servers/histories/replication.rs",
             "the_leader_survives_replica_changes_expired_backlogs_and_closed_connections")),
     ("The lock's key is deleted or evicted.", "None", World(worlds::deleted_key)),
-    ("A node's memory is full.",
-        "None; if a majority is full, there is no successor until memory is free, + TTL / 4 + acquisition",
+    ("A node's memory is full.", "None; on a majority, no successor until memory is free, + TTL / 4 (2 s)",
         World(worlds::full_memory)),
-    ("The lock's key holds other data.", "None; on a quorum, until you delete the key, + TTL / 4 + acquisition",
+    ("The lock's key holds other data.", "None; on a quorum, until you delete the key, + TTL / 4 (2 s)",
         World(worlds::other_data)),
     ("One node has a stray key or a damaged state.", "None", World(worlds::one_damaged_node)),
     ("A node's clock steps back or stops.",
-        "None, or TTL + acquisition after a crash; if a majority stepped, quarantine + acquisition, and 0.6 × TTL \
-         more after a crash", World(worlds::clock_steps_back)),
+        "None, or TTL after a crash; if a majority stepped, quarantine (8.8 s), and 0.6 × TTL more after a crash",
+        World(worlds::clock_steps_back)),
     ("Two addresses lead to one server.", "None", World(worlds::duplicate_address)),
     ("The clocks of a majority jump forward.", "quarantine + acquisition.", World(worlds::clocks_jump_forward)),
     ("A Redis node receives older data, or an older copy of it returns.", "quarantine + 0.6 × TTL + acquisition.",
         World(worlds::older_data)),
 ];
+
+/// Returns the text of the two pages that list gaps.
+pub fn pages() -> [String; 2] {
+    ["SPECIFICATION.md", "docs/concepts/failure-modes.md"].map(read)
+}
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).expect(path)
@@ -133,7 +128,7 @@ pub fn documented(page: &str) -> Vec<(&str, &str)> {
         let header = lines.next().unwrap();
         for cells in lines.skip(1) {
             let gap = match header[header.len() - 1] {
-                "Gap" | "Work resumes" => cells.last().copied(),
+                "Gap" => cells.last().copied(),
                 _ => cells.iter().find_map(|cell| Some(cell.split_once("there is no leader for ")?.1)),
             };
             rows.extend(gap.map(|gap| (cells[0], gap)));
@@ -144,13 +139,13 @@ pub fn documented(page: &str) -> Vec<(&str, &str)> {
 
 #[test]
 fn every_documented_gap_has_a_test() {
-    // The worlds in `lease/rows.rs` enforce the remaining section.
-    let specification = read("SPECIFICATION.md").replace(lease::documented_section(), "");
-    let pages = format!("{specification}\n{}", read("docs/concepts/failure-modes.md"));
+    // The worlds in `lease/rows.rs` enforce the remaining sections.
+    let pages = pages().map(|page| page.replace(lease::documented_section(&page), "")).join("\n");
     let mut documented = documented(&pages);
     let mut tested: Vec<_> = ROWS.iter().map(|(fault, gap, _)| (*fault, *gap)).collect();
     documented.sort_unstable();
     tested.sort_unstable();
+    tested.dedup();
     let untested: Vec<_> = documented.iter().filter(|row| !tested.contains(row)).collect();
     assert!(untested.is_empty(), "add these rows to ROWS, with a test of their bound: {untested:#?}");
     assert_eq!(documented, tested);

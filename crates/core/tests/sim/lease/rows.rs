@@ -1,5 +1,5 @@
-//! One small world for each gap in SPECIFICATION.md that applies to a Lease. Its bound is the row's
-//! formula.
+//! One small world for each gap in SPECIFICATION.md and docs/concepts/failure-modes.md that applies to a Lease. Its
+//! bound is the row's formula, plus the acquisition time if there is an election.
 
 use std::time::Duration;
 
@@ -16,10 +16,9 @@ use test_model::rng::Rng64;
 use super::timers::Timers;
 use super::world::World;
 use super::{MILLISECOND, SECOND, Verdict, client_go, ensure};
-use crate::failure_modes::documented;
+use crate::failure_modes::{documented, pages};
 use crate::run::{seeds, selected_seeds};
 
-const PAGE: &str = include_str!("../../../../../SPECIFICATION.md");
 const TTLS: [u64; 2] = [15 * SECOND, 60 * SECOND];
 const ROUND_TRIP: u64 = 10 * MILLISECOND;
 const FOREVER: u64 = 3_600 * SECOND;
@@ -33,16 +32,16 @@ struct Row {
     world: fn(&mut World, Timers) -> Verdict<u64>,
 }
 
-/// The rows that apply to both backends.
+/// The rows that apply to both backends. Their figures in seconds are those of Redis nodes.
 const SHARED_ROWS: &[Row] = &[
     Row {
         fault: "The leader gets SIGTERM, or resigns.",
-        gap: "Acquisition, after any",
+        gap: "Any [reported validity]",
         world: |world, t| elect(world).map(|leader| step_down(world, leader)).map(|()| t.acquisition()),
     },
     Row {
-        fault: "The release notification is lost, or the Redis user has no ACL permission for the lock's channel.",
-        gap: "0.6 × TTL + acquisition",
+        fault: "The release notification is lost, or the ACL forbids it.",
+        gap: "0.6 × TTL (4.8 s)",
         world: |world, t| {
             let (leader, time) = (elect(world)?, world.rng.between(0, 2 * t.ttl));
             world.faults.watch = Watch::Silent;
@@ -53,7 +52,7 @@ const SHARED_ROWS: &[Row] = &[
     },
     Row {
         fault: "The release reaches no quorum.",
-        gap: "TTL + acquisition",
+        gap: "TTL (8 s)",
         world: |world, t| {
             let leader = elect(world)?;
             world.partition(leader, FOREVER);
@@ -62,8 +61,8 @@ const SHARED_ROWS: &[Row] = &[
         },
     },
     Row {
-        fault: "The sidecar dies and restarts.",
-        gap: "Restart + acquisition",
+        fault: "The sidecar gets SIGKILL or is OOM-killed.",
+        gap: "The restart time",
         world: |world, t| {
             let leader = elect(world)?;
             // The world's minimum tenure is one TTL, by a clock that is up to a second off.
@@ -72,25 +71,25 @@ const SHARED_ROWS: &[Row] = &[
         },
     },
     Row {
-        fault: "The sidecar dies soon after its election.",
-        gap: "TTL + acquisition",
+        fault: "The sidecar dies in its first minute as leader.",
+        gap: "TTL (8 s)",
         world: |world, t| {
             elect(world).map(|leader| restart(world, leader, false, SECOND)).map(|_| t.ttl + t.acquisition())
         },
     },
     Row {
-        fault: "The wrapper is killed, alone or with the watchdog.",
-        gap: "Acquisition",
+        fault: "The wrapper dies under a shell, cron or runit, alone or with the watchdog.",
+        gap: "0 s",
         world: |world, t| elect(world).map(|leader| restart(world, leader, true, 0)).map(|_| t.acquisition()),
     },
     Row {
-        fault: "The leader or its host dies.",
-        gap: "TTL + acquisition",
+        fault: "The leader's host or Kubernetes node is lost.",
+        gap: "TTL (8 s)",
         world: |world, t| elect(world).map(|leader| world.kill(leader)).map(|()| t.ttl + t.acquisition()),
     },
     Row {
         fault: "The leader is stopped or suspended.",
-        gap: "TTL + acquisition",
+        gap: "TTL (8 s)",
         world: |world, t| {
             let time = world.rng.between(t.ttl / 2, 2 * t.ttl);
             elect(world).map(|leader| world.pause(leader, time)).map(|()| t.ttl + t.acquisition())
@@ -98,7 +97,7 @@ const SHARED_ROWS: &[Row] = &[
     },
     Row {
         fault: "The leader's app is unhealthy.",
-        gap: "Handover delay or validity, + acquisition",
+        gap: "Handover delay or reported validity",
         world: |world, t| {
             let request = Request::Resign { reason: StepDown::AppUnhealthy, cooldown: Duration::ZERO };
             elect(world).map(|leader| world.request(leader, request)).map(|()| t.acquisition())
@@ -106,7 +105,7 @@ const SHARED_ROWS: &[Row] = &[
     },
     Row {
         fault: "The leader is partitioned.",
-        gap: "Grace + margin × TTL + node timeout + acquisition",
+        gap: "Grace + margin × TTL + node timeout",
         world: |world, t| {
             elect(world).map(|leader| world.partition(leader, FOREVER))?;
             world.drop_replies();
@@ -116,7 +115,7 @@ const SHARED_ROWS: &[Row] = &[
     },
     Row {
         fault: "The lock name is new.",
-        gap: "Quarantine + acquisition",
+        gap: "Quarantine (8.8 s)",
         world: |world, t| {
             (0..REPLICAS).for_each(|slot| world.start_after(slot, 0));
             Ok(t.quarantine() + t.acquisition())
@@ -124,10 +123,10 @@ const SHARED_ROWS: &[Row] = &[
     },
 ];
 
-/// The rows of the table "Lease faults".
+/// The rows of the tables "Lease faults" and "Gaps on a Lease".
 const LEASE_ROWS: &[Row] = &[
     Row {
-        fault: "An API server outage is within the tolerance.",
+        fault: "An API server outage is within [the tolerance](timing.md#timers-and-defaults).",
         gap: "None",
         world: |world, t| {
             let kind = world.rng.pick(&Outage::ALL);
@@ -137,7 +136,7 @@ const LEASE_ROWS: &[Row] = &[
     },
     Row {
         fault: "An API server outage lasts longer.",
-        gap: "Until its end, + 1.25 × TTL + node timeout + acquisition",
+        gap: "The outage + 1.25 × TTL + node timeout (outage + 22 s)",
         world: |world, t| {
             let (kind, time) = (world.rng.pick(&Outage::ALL), world.rng.between(t.ttl / 2, 4 * t.ttl));
             world.faults.watch = world.rng.pick(&[Watch::Prompt, Watch::Silent]);
@@ -159,7 +158,7 @@ const LEASE_ROWS: &[Row] = &[
     },
     Row {
         fault: "A release is throttled once.",
-        gap: "50 ms + acquisition",
+        gap: "50 ms",
         world: |world, t| {
             let leader = elect(world)?;
             world.run_until(t.ttl, |world| world.now > world.write_sent_at + ROUND_TRIP)?;
@@ -170,7 +169,7 @@ const LEASE_ROWS: &[Row] = &[
     },
     Row {
         fault: "Each write takes up to 1.5 × node timeout, as behind a slow webhook.",
-        gap: "None; up to TTL + two writes + acquisition in a handover",
+        gap: "None; up to TTL + two writes (24 s) in a handover",
         world: |world, t| {
             let delay = world.rng.pick(&[9, 10, 11, 15]) * t.node_timeout() / 10;
             (world.faults.admission_delay, world.faults.reply_delay) = world.rng.pick(&[(delay, 0), (0, delay)]);
@@ -193,7 +192,7 @@ const LEASE_ROWS: &[Row] = &[
     },
     Row {
         fault: "Another controller changes the Lease's labels or annotations.",
-        gap: "None; TTL + acquisition after a crash",
+        gap: "None; TTL (15 s) after a crash",
         world: |world, t| {
             let (leader, every) = (elect(world)?, world.rng.between(t.ttl / 10, t.ttl * 2 / 3));
             (0..10).try_for_each(|_| stays(world, every).map(|()| world.annotate()))?;
@@ -204,7 +203,7 @@ const LEASE_ROWS: &[Row] = &[
     },
     Row {
         fault: "The watch lags, is silent or is forbidden.",
-        gap: "None; 1.6 × TTL + acquisition after a crash",
+        gap: "None; 1.6 × TTL (24 s) after a crash",
         world: |world, t| {
             let (leader, lag) = (elect(world)?, world.rng.between(1, 4 * t.ttl));
             world.faults.watch = world.rng.pick(&[Watch::Lags(lag), Watch::Silent]);
@@ -215,7 +214,7 @@ const LEASE_ROWS: &[Row] = &[
     },
     Row {
         fault: "A webhook replaces the Lease's annotations.",
-        gap: "None, but there is no successor until it is removed, + 1.25 × TTL + acquisition",
+        gap: "None, but no successor until it is removed, + 1.25 × TTL (19 s)",
         world: |world, t| {
             let leader = elect(world)?;
             world.faults.webhook = Some(Webhook::ReplacesAnnotations);
@@ -226,7 +225,7 @@ const LEASE_ROWS: &[Row] = &[
     },
     Row {
         fault: "A webhook changes the Lease's duration or `renewTime`.",
-        gap: "Until it is removed, + 1.25 × TTL + acquisition",
+        gap: "Until it is removed, + 1.25 × TTL (19 s)",
         world: |world, _| {
             let leader = elect(world)?;
             world.faults.webhook = Some(world.rng.pick(&[Webhook::KeepsRenewTime, Webhook::ShortensDuration]));
@@ -236,7 +235,7 @@ const LEASE_ROWS: &[Row] = &[
     },
     Row {
         fault: "The Lease is deleted, or restored with its current holder.",
-        gap: "None; if the leader is gone, 0.6 × TTL + quarantine + acquisition",
+        gap: "None; if the leader is gone, 0.6 × TTL + quarantine (26 s)",
         world: |world, t| {
             world.faults.watch = world.rng.pick(&[Watch::Prompt, Watch::Silent]);
             let (first, backup) = (elect(world)?, world.content());
@@ -259,12 +258,12 @@ const LEASE_ROWS: &[Row] = &[
     },
     Row {
         fault: "The Lease is restored with a former holder.",
-        gap: "0.6 × TTL + quarantine + acquisition",
+        gap: "0.6 × TTL + quarantine (26 s)",
         world: restore_former_holder,
     },
     Row {
         fault: "Another elector holds the Lease, and dies.",
-        gap: "1.5 × its duration + acquisition",
+        gap: "1.5 × its duration (23 s with client-go's 15 s)",
         world: |world, t| {
             world.start_after(REPLICAS, 0);
             world.run_for(SECOND)?;
@@ -273,8 +272,8 @@ const LEASE_ROWS: &[Row] = &[
         },
     },
     Row {
-        fault: "Another elector releases the Lease by removing its holder, duration and times.",
-        gap: "Acquisition; quarantine + acquisition if a replica reads the Lease before its watch shows the release",
+        fault: "Another elector releases the Lease by leaving it blank.",
+        gap: "0 s; quarantine (17 s) if a replica reads the Lease before its watch shows the release",
         world: |world, t| {
             world.start_after(REPLICAS, 0);
             world.run_for(SECOND)?;
@@ -287,8 +286,8 @@ const LEASE_ROWS: &[Row] = &[
         },
     },
     Row {
-        fault: "The holder, duration and times of a replica's Lease are removed.",
-        gap: "None; if the leader is gone, 0.6 × TTL + quarantine + acquisition",
+        fault: "A replica's Lease is made blank.",
+        gap: "None; if the leader is gone, 0.6 × TTL + quarantine (26 s)",
         world: blank_under_leader,
     },
     Row {
@@ -581,16 +580,19 @@ fn every_replica_learns_of_a_successor_from_the_watch() {
 }
 
 /// Returns the page's section on the faults of a Lease.
-pub fn documented_section() -> &'static str {
-    PAGE.split("\n## ").find(|section| section.starts_with("Gaps on a Lease\n")).unwrap()
+pub fn documented_section(page: &str) -> &str {
+    let headings = ["Lease faults\n", "Gaps on a Lease\n"];
+    page.split("\n## ").find(|section| headings.iter().any(|heading| section.starts_with(*heading))).unwrap()
 }
 
 #[test]
 fn the_failure_table_has_the_rows_of_the_lease_worlds() {
+    let pages = pages();
+    let all_rows: Vec<_> = pages.iter().flat_map(|page| documented(page)).collect();
     for Row { fault, gap, .. } in SHARED_ROWS {
-        assert!(documented(PAGE).iter().any(|row| row.0 == *fault && row.1.starts_with(gap)), "{fault} {gap}");
+        assert!(all_rows.iter().any(|row| row.0 == *fault && row.1.starts_with(gap)), "{fault} {gap}");
     }
-    let mut documented = documented(documented_section());
+    let mut documented: Vec<_> = pages.iter().flat_map(|page| documented(documented_section(page))).collect();
     let mut tested = Vec::from_iter(LEASE_ROWS.iter().map(|row| (row.fault, row.gap)));
     documented.sort_unstable();
     tested.sort_unstable();
