@@ -1,4 +1,4 @@
-//! Three hosts behind HAProxy, nginx or Caddy, with the flags and the configuration that the guide prints.
+//! Three hosts behind HAProxy, nginx or Caddy, with the flags and the configuration of the guide and its examples.
 
 use std::any::Any;
 use std::net::TcpStream;
@@ -28,6 +28,11 @@ fn block(text: &str) -> String {
     block.split_once('\n').unwrap().1.to_owned()
 }
 
+/// Returns the text of a file that the guide links to.
+fn example(name: &str) -> String {
+    std::fs::read_to_string(repository().join("examples/hosts").join(name)).unwrap()
+}
+
 /// Returns the flags of the guide's command that follow the addresses, which each test chooses itself.
 fn flags(command: &str) -> Vec<&str> {
     let (_, flags) = command.split_once("--peer-address 10.0.0.1").unwrap();
@@ -50,7 +55,7 @@ fn start_wrapper(identity: &str, nodes: &[String]) -> Pod {
 
 /// Starts the command of the guide's unit, with another file in place of its marker.
 fn start_unit(template: Template, identity: &str, nodes: &[String], marker: &Path) -> Pod {
-    let unit = block("--on-elected").replace("/srv/my-app/.shared", marker.to_str().unwrap());
+    let unit = example("my-app.service").replace("/srv/my-app/.shared", marker.to_str().unwrap());
     template.start_wrapper_with(ReplicaOptions::new(&lock(), identity, nodes).args(flags(&unit)))
 }
 
@@ -64,7 +69,7 @@ fn with_hosts(config: String, pods: &[Pod], address_of: impl Fn(&Pod) -> String)
 }
 
 fn haproxy(address: &str, pods: &[Pod]) -> Box<dyn Any> {
-    haproxy_with(&block("option httpchk"), address, pods)
+    haproxy_with(&example("haproxy.cfg"), address, pods)
 }
 
 fn haproxy_with(config: &str, address: &str, pods: &[Pod]) -> Box<dyn Any> {
@@ -82,7 +87,7 @@ fn haproxy_with(config: &str, address: &str, pods: &[Pod]) -> Box<dyn Any> {
 }
 
 fn nginx(address: &str, pods: &[Pod]) -> Box<dyn Any> {
-    let config = block("upstream my-app").replace("listen 80", &format!("listen {address}"));
+    let config = example("nginx.conf").replace("listen 80", &format!("listen {address}"));
     Box::new(Nginx::start(address, &with_hosts(config, pods, Pod::address)))
 }
 
@@ -93,7 +98,7 @@ fn caddy(address: &str, pods: &[Pod]) -> Box<dyn Any> {
     let (check_port, directory) = (Port::claim(), TempDir::new());
     let check = check_port.number();
     let host = |pod: &Pod| SPELLINGS[pods.iter().position(|other| std::ptr::eq(other, pod)).unwrap()];
-    let site = block("reverse_proxy").replace("health_port 9797", &format!("health_port {check}"));
+    let site = example("Caddyfile").replace("health_port 9797", &format!("health_port {check}"));
     let site = site.replace(":80 {", &format!("http://{address} {{"));
     let site = with_hosts(site, pods, |pod| pod.address().replace("127.0.0.1", host(pod)));
     let relay = |pod: &Pod| {
@@ -225,7 +230,7 @@ fn new_tcp_connections_behind_haproxy_wait_for_the_successor() {
     let pods = ["a", "b", "c"].map(start);
     pods.iter().for_each(wait_until_routed);
     let port = Port::claim();
-    let _balancer = haproxy_with(&block("option httpchk").replace("mode http", "mode tcp"), &port.address(), &pods);
+    let _balancer = haproxy_with(&example("haproxy.cfg").replace("mode http", "mode tcp"), &port.address(), &pods);
     let leader = &pods[leader_of(&pods)];
     let send = || {
         let mut client = HttpClient::new(&port.address(), SOON);
@@ -264,7 +269,7 @@ fn the_unit_allows_the_longest_shutdown() {
     let pod = start_wrapper("a", &nodes.urls());
     let started = pod.sidecar.wait_for_message("started", 1, SOON);
     let needed: f64 = started.text("stops_within").strip_suffix('s').unwrap().parse().unwrap();
-    let unit = block("--on-elected");
+    let unit = example("my-app.service");
     let allowed = unit.lines().find_map(|line| line.strip_prefix("TimeoutStopSec=")?.strip_suffix('s')).unwrap();
     assert!(needed < allowed.parse().unwrap(), "TimeoutStopSec is {allowed}s, and the replica needs {needed}s");
     figure("stops_within of the guide's unit", &format!("{needed} s"));

@@ -295,7 +295,7 @@ fn a_killed_unit_with_a_delegated_cgroup_releases_its_lock_as_root() {
 #[test]
 #[ignore = "needs root: make test"]
 fn the_documented_hardened_unit_runs_its_job_as_root() {
-    let hardening = block("systemd");
+    let hardening = std::fs::read_to_string("examples/hosts/hardening.conf").unwrap();
     // The unit allows no Unix sockets, so its node runs on the host itself.
     let here = "Environment=REDLEADER_REDIS=redis://127.0.0.1:6379 REDLEADER_TTL=2s REDLEADER_NODE_TIMEOUT=400ms\n\
                 ExecStart=\nExecStart=/usr/local/bin/redleader run -- sh -c 'setsid sleep 600 & echo works; wait'\n";
