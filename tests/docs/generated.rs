@@ -31,13 +31,20 @@ fn the_flag_reference_is_generated_from_the_help() {
 #[test]
 fn the_flags_of_the_other_commands_are_generated_from_the_help() {
     let of_run: BTreeSet<String> = flags(&command("run")).map(name).collect();
-    let mut rows = Vec::new();
+    // Commands share a row if their flag has the same name, default and meaning.
+    let mut rows: Vec<(Vec<String>, String)> = Vec::new();
     for command in commands() {
         for arg in flags(&command).filter(|arg| !of_run.contains(&name(arg))) {
-            rows.push(format!("| `{}` | `{}` | {} | {} |", command.get_name(), name(arg), default(arg), meaning(arg)));
+            let command_name = format!("`{}`", command.get_name());
+            let cells = format!("`{}` | {} | {}", name(arg), default(arg), meaning(arg));
+            match rows.iter_mut().find(|(_, listed)| *listed == cells) {
+                Some((names, _)) => names.push(command_name),
+                None => rows.push((vec![command_name], cells)),
+            }
         }
     }
-    let sections = [("Command-specific flags", rows)].into();
+    let lines: Vec<String> = rows.iter().map(|(names, cells)| format!("| {} | {cells} |", names.join(", "))).collect();
+    let sections = [("Command-specific flags", lines)].into();
     compare("docs/reference/commands.md", "| command | flag | default | meaning |", sections);
 }
 

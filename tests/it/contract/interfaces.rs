@@ -123,7 +123,7 @@ fn documented_flags(command: &str) -> BTreeMap<String, (String, String)> {
     }
     // A flag that `run` lacks has no environment variable.
     let rows = table("docs/reference/commands.md", "| command | flag | default | meaning |");
-    for row in rows.iter().filter(|row| row[0] == command) {
+    for row in rows.iter().filter(|row| row[0].split("`, `").any(|name| name == command)) {
         documented.insert(row[1].clone(), (String::new(), default(&row[2])));
     }
     if command == "demo" {
