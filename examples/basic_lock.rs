@@ -1,5 +1,7 @@
 //! Acquires a lock, does some work, and releases the lock.
 //!
+//! Read this to port code from go-redsync. Otherwise start with `lock.rs`, whose lock is extended automatically.
+//!
 //!     cargo run --example basic_lock -- redis://127.0.0.1:7001,redis://127.0.0.1:7002,redis://127.0.0.1:7003 [SECONDS]
 //!
 //! If the program exits without unlocking, the key remains until it expires.
@@ -9,6 +11,7 @@
 use std::error::Error;
 use std::time::Duration;
 
+use redleader::Nodes;
 use redleader::redsync::Redsync;
 
 #[tokio::main(flavor = "current_thread")]
@@ -17,7 +20,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let nodes = args.next().unwrap_or_else(|| "redis://127.0.0.1:6379".to_owned());
     let seconds = args.next().map_or(Ok(0.1), |seconds| seconds.parse())?;
 
-    let redsync = Redsync::new(nodes.split(','))?;
+    let nodes = Nodes::new(nodes.split(','))?;
+    let redsync = Redsync::on(&nodes)?;
     let mut mutex = redsync.mutex("my-global-mutex");
     mutex.lock().await?;
     println!("locked, valid for {} ms", mutex.valid_for().as_millis());

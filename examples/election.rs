@@ -1,5 +1,7 @@
 //! Elects a leader among the replicas of this program. Only the leader does the work.
 //!
+//! Start here for leader election. `elector.rs` adds a graceful shutdown, and `lock.rs` takes a plain lock.
+//!
 //!     cargo run --example election -- redis://127.0.0.1:7001 redis://127.0.0.1:7002 redis://127.0.0.1:7003
 #![allow(clippy::print_stdout, reason = "an example shows what it does")]
 

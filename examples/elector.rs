@@ -1,5 +1,7 @@
 //! Shows a handover and a failover between the replicas of this program.
 //!
+//! Read `election.rs` first. This example adds an identity, a TTL and a graceful shutdown.
+//!
 //!     cargo run --example elector -- redis://127.0.0.1:7001,redis://127.0.0.1:7002,redis://127.0.0.1:7003 \
 //!         [IDENTITY] [TTL]
 //!
@@ -11,6 +13,7 @@
 use std::error::Error;
 use std::time::Duration;
 
+use redleader::Nodes;
 use redleader::clock;
 use redleader::election::Elector;
 use redleader::election::timing::TimingConfig;
@@ -22,8 +25,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let identity = args.next().unwrap_or_else(|| format!("example-{}", std::process::id()));
     let ttl = args.next().map_or(Ok(8.0), |seconds| seconds.parse())?;
 
+    let nodes = Nodes::new(nodes.split(','))?;
     let timing = TimingConfig::with_ttl(Duration::from_secs_f64(ttl));
-    let elector = Elector::builder("example", nodes.split(',')).identity(&identity).timing(timing).start()?;
+    let elector = Elector::on("example", &nodes).identity(&identity).timing(timing).start()?;
     println!("{identity} takes part");
     tokio::select! {
         // This never returns, because the replica campaigns again after each leadership.

@@ -17,6 +17,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::get;
+use redleader::Nodes;
 use redleader::election::Elector;
 use redleader::election::timing::TimingConfig;
 
@@ -67,8 +68,9 @@ async fn add(State(account): State<Arc<Mutex<Account>>>, headers: HeaderMap, bod
 }
 
 async fn write(nodes: &str, identity: &str, url: &str, think: f64) -> Result<(), Box<dyn Error>> {
+    let nodes = Nodes::new(nodes.split(','))?;
     let timing = TimingConfig::with_ttl(Duration::from_secs(1));
-    let elector = Elector::builder("fencing-http", nodes.split(',')).identity(identity).timing(timing).start()?;
+    let elector = Elector::on("fencing-http", &nodes).identity(identity).timing(timing).start()?;
     tokio::select! {
         never = elector.lead(|token| work(url.to_owned(), token, Duration::from_secs_f64(think))) => never?,
         stopped = tokio::signal::ctrl_c() => stopped?,

@@ -12,6 +12,7 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
+use redleader::Nodes;
 use redleader::election::Elector;
 use redleader::election::timing::TimingConfig;
 use tokio_postgres::{Client, NoTls};
@@ -25,8 +26,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let think = rest.first().map_or(Ok(0.5), |seconds| seconds.parse())?;
     let account = Arc::new(Account::open(database).await?);
 
+    let nodes = Nodes::new(nodes.split(','))?;
     let timing = TimingConfig::with_ttl(Duration::from_secs(1));
-    let elector = Elector::builder("fencing-postgres", nodes.split(',')).identity(identity).timing(timing).start()?;
+    let elector = Elector::on("fencing-postgres", &nodes).identity(identity).timing(timing).start()?;
     tokio::select! {
         never = elector.lead(|token| work(Arc::clone(&account), token, Duration::from_secs_f64(think))) => never?,
         stopped = tokio::signal::ctrl_c() => stopped?,

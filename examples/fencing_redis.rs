@@ -12,6 +12,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;
+use redleader::Nodes;
 use redleader::election::Elector;
 use redleader::election::timing::TimingConfig;
 
@@ -33,8 +34,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let think = rest.first().map_or(Ok(0.5), |seconds| seconds.parse())?;
     let data = redis::Client::open(data.as_str())?.get_multiplexed_async_connection().await?;
 
+    let nodes = Nodes::new(nodes.split(','))?;
     let timing = TimingConfig::with_ttl(Duration::from_secs(1));
-    let elector = Elector::builder("fencing-redis", nodes.split(',')).identity(identity).timing(timing).start()?;
+    let elector = Elector::on("fencing-redis", &nodes).identity(identity).timing(timing).start()?;
     tokio::select! {
         never = elector.lead(|token| work(data.clone(), token, Duration::from_secs_f64(think))) => never?,
         stopped = tokio::signal::ctrl_c() => stopped?,

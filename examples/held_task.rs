@@ -9,6 +9,7 @@
 use std::error::Error;
 use std::time::Duration;
 
+use redleader::Nodes;
 use redleader::clock;
 use redleader::redsync::{Options, Redsync};
 
@@ -18,7 +19,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let nodes = args.next().unwrap_or_else(|| "redis://127.0.0.1:6379".to_owned());
     let seconds = args.next().map_or(Ok(10.0), |seconds| seconds.parse())?;
 
-    let redsync = Redsync::new(nodes.split(','))?;
+    let nodes = Nodes::new(nodes.split(','))?;
+    let redsync = Redsync::on(&nodes)?;
     let time = Duration::from_secs_f64(seconds);
     tokio::try_join!(task("first", &redsync, time), task("second", &redsync, time))?;
     Ok(())

@@ -1,5 +1,7 @@
 //! Uses a distributed lock, so that the replicas of this program do their work one at a time.
 //!
+//! Start here for locks. `basic_lock.rs` uses a `Mutex` as in go-redsync, and `election.rs` elects a leader.
+//!
 //!     cargo run --example lock -- redis://127.0.0.1:7001 redis://127.0.0.1:7002 redis://127.0.0.1:7003
 #![allow(clippy::print_stdout, reason = "an example shows what it does")]
 
