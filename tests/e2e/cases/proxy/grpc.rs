@@ -1,4 +1,4 @@
-//! A gRPC app with the values of its guide, and a client without a retry policy.
+//! A gRPC app with the values of examples/apps/grpc.yaml, and a client without a retry policy.
 //!
 //! In about one of a hundred handovers, Traefik fails a call by itself: Go's HTTP/2 client closes the body of a request
 //! that meets a GOAWAY, and then sends it on a new connection. That failure has the status 500.
@@ -26,7 +26,7 @@ pub fn deletion_and_rollout(cluster: &Cluster) {
     let program = import(cluster);
     let image = format!("app.image={IMAGE}");
     let mut release = Release::new(cluster, "proxy-grpc", &[&image, "app.command={/app,work,:8080}", ONE_NODE]);
-    release.files.extend(values_of_guide(cluster));
+    release.files.push(package().join("examples/apps/grpc.yaml"));
     let traefik = Traefik::start(cluster, &release.name);
     let witness = Witness::start(cluster, &release.name, "redleader");
     let logs = ContainerLogs::start(cluster, &release.name, "app");
@@ -76,17 +76,6 @@ fn import(cluster: &Cluster) -> PathBuf {
     must_succeed("go build", go.output().expect("go is there"));
     image(IMAGE, &root, "/app");
     root.join("app")
-}
-
-/// Writes each YAML block of the guide to a file.
-fn values_of_guide(cluster: &Cluster) -> Vec<PathBuf> {
-    let guide = std::fs::read_to_string(package().join("docs/guides/grpc.md")).expect("the guide");
-    let write = |(index, block): (usize, &str)| {
-        let file = cluster.root().join(format!("grpc-{index}.yaml"));
-        std::fs::write(&file, block).expect("a writable directory");
-        file
-    };
-    guide.split("```").filter_map(|block| block.strip_prefix("yaml\n")).enumerate().map(write).collect()
 }
 
 fn settle(release: &Release<'_>) -> String {
