@@ -6,15 +6,14 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.Objects;
 import java.util.regex.Pattern;
 
 class App {
     static final HttpClient SIDECAR = HttpClient.newHttpClient();
     static final URI LEADER = URI.create(
-            Objects.requireNonNull(System.getenv("REDLEADER_URL"), "REDLEADER_URL is not set")).resolve("/leader?for=2s");
+            System.getenv().getOrDefault("REDLEADER_URL", "http://127.0.0.1:9797")).resolve("/leader?for=2s");
 
-    /** Returns 0 unless this replica leads. */
+    /** Returns 0 unless this replica leads. On a standby, validForMs is 0. */
     static long leaderToken() throws InterruptedException {
         try {
             var request = HttpRequest.newBuilder(LEADER).timeout(Duration.ofSeconds(1)).build();

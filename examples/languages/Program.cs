@@ -3,7 +3,8 @@ using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
 
-var leader = new Uri(new Uri(Variable("REDLEADER_URL")), "/leader?for=2s");
+var sidecarUrl = Environment.GetEnvironmentVariable("REDLEADER_URL") ?? "http://127.0.0.1:9797";
+var leader = new Uri(new Uri(sidecarUrl), "/leader?for=2s");
 using var sidecar = new HttpClient(new HttpClientHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(1) };
 
 while (true)

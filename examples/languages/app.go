@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"log"
@@ -12,7 +13,7 @@ import (
 )
 
 var sidecar = http.Client{Timeout: time.Second}
-var sidecarURL = strings.TrimRight(os.Getenv("REDLEADER_URL"), "/")
+var sidecarURL = strings.TrimRight(cmp.Or(os.Getenv("REDLEADER_URL"), "http://127.0.0.1:9797"), "/")
 
 // leaderToken returns 0 unless this replica leads.
 func leaderToken() int64 {
@@ -47,9 +48,6 @@ func lead(token int64) error {
 }
 
 func main() {
-	if sidecarURL == "" {
-		log.Fatal("REDLEADER_URL is not set")
-	}
 	for range time.Tick(100 * time.Millisecond) {
 		if token := leaderToken(); token != 0 {
 			if err := lead(token); err != nil {

@@ -1,10 +1,9 @@
 import { connect } from "node:net";
 import { setTimeout } from "node:timers/promises";
 
-if (!process.env.REDLEADER_URL) throw new Error("REDLEADER_URL is not set");
-const leader = new URL("/leader?for=2s", process.env.REDLEADER_URL);
+const leader = new URL("/leader?for=2s", process.env.REDLEADER_URL ?? "http://127.0.0.1:9797");
 
-/** @returns {Promise<number | null>} */
+/** @returns {Promise<number | null>} The fencing token, which is below 2^53 and therefore exact. */
 async function leaderToken() {
   try {
     const response = await fetch(leader, { signal: AbortSignal.timeout(1000) });

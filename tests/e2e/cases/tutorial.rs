@@ -1,4 +1,4 @@
-//! Runs the commands of the README, the Kubernetes tutorial and the GitOps guide, as a reader would paste them.
+//! Runs the commands of the README, the Kubernetes tutorial and the Helm guide, as a reader would paste them.
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -16,12 +16,12 @@ use test_support::{Process, TempDir};
 pub const CASES: &[Case] = &[
     Case::new("readme", follow_the_readme, "the README's Kubernetes commands print what it shows"),
     Case::new("tutorial", follow_the_tutorial, "the commands of the Kubernetes tutorial print what the page shows"),
-    Case::new("gitops-commands", deploy_from_a_pipeline, "the GitOps guide's commands wait for the new revision"),
+    Case::new("gitops-commands", deploy_from_a_pipeline, "the Helm guide's commands wait for the new revision"),
 ];
 
 const README: &str = include_str!("../../../README.md");
 const PAGE: &str = include_str!("../../../docs/getting-started/kubernetes.md");
-const GITOPS: &str = include_str!("../../../docs/guides/gitops.md");
+const HELM_GUIDE: &str = include_str!("../../../docs/guides/helm-chart.md");
 
 fn follow_the_readme(cluster: &Cluster) {
     let mut shell = Shell::new(cluster, "readme");
@@ -57,15 +57,16 @@ fn follow_the_tutorial(cluster: &Cluster) {
     let image = concat!(" redleader:", env!("CARGO_PKG_VERSION"), " ");
     assert_eq!(build.commands.matches(image).count(), 2, "it builds and loads{image}: {}", build.commands);
 
+    let list = steps.iter().find(|step| step.commands.contains(" get endpointslices ")).expect("a list of endpoints");
     let mut leaders: Vec<String> = Vec::new();
     for step in steps {
-        if step.commands.contains(" get endpointslices ") {
-            let listed = shell.run_until(step, |printed| is_new_leader(&shell.release, printed.trim(), &leaders));
+        shell.run(step);
+        // The reader lists the endpoints again after each change of leader.
+        if [" get endpointslices ", " resign", " delete pod "].iter().any(|word| step.commands.contains(word)) {
+            let listed = shell.run_until(list, |printed| is_new_leader(&shell.release, printed.trim(), &leaders));
             let answering = shell.release.wait_serving(&shell.release.service_named("my-app-redleader"));
             assert_eq!(answering, listed.trim(), "the listed pod answers the Service");
             leaders.push(answering);
-        } else {
-            shell.run(step);
         }
         if step.commands.contains("mode=readiness") {
             shell.wait_until_only_the_leader_is_ready();
@@ -140,8 +141,9 @@ impl<'a> Shell<'a> {
 /// Deploys with the guide's values, and then changes them. tests/it/contract runs the guide's last command.
 fn deploy_from_a_pipeline(cluster: &Cluster) {
     let release = Release::new(cluster, "gitops-commands", &[ONE_NODE, "replicas=2", "fullnameOverride="]);
-    let [deploy, hook, _wait] = &Step::all(GITOPS)[..] else { panic!("the guide has three blocks of commands") };
-    let values = GITOPS.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the guide has values");
+    let (_, section) = HELM_GUIDE.split_once("\n## Argo CD, Flux and pipelines\n").expect("the guide has the section");
+    let [deploy, hook, _wait] = &Step::all(section)[..] else { panic!("the section has three blocks of commands") };
+    let values = section.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the guide has values");
     let repository = TempDir::new();
     symlink(package().join("charts"), repository.join("charts")).expect("the directory is writable");
     // The commands use the kubeconfig's namespace, and the cluster cannot pull the guide's images.

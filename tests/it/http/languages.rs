@@ -1,4 +1,4 @@
-//! Lints the programs of docs/guides/languages.md and examples/languages, and runs them unchanged alongside a sidecar.
+//! Lints the programs of examples/languages, and runs them unchanged alongside a sidecar.
 
 mod overlap;
 mod sidecar;
@@ -12,7 +12,6 @@ use rustix::process::Signal;
 
 use self::sidecar::Sidecar;
 use self::sockets::{Relay, Store};
-use crate::contract::documented::example;
 use test_support::{Port, Process, ReplicaOptions, Servers, TempDir, cache, eventually, run, setting};
 
 /// Only a failing test waits this long.
@@ -95,20 +94,26 @@ fn python_reading_the_file_of_a_wrapper_never_overlaps() {
     overlap::never_overlaps(&file_reader(), &["sleep", "600"]);
 }
 
+/// Reads the sources instead of running them, because another process on the host may own the default port.
+#[test]
+fn every_example_defaults_to_the_local_sidecar() {
+    for file in ["app.py", "app.go", "App.java", "app.mjs", "Program.cs"] {
+        let has_default = |line: &str| line.contains("REDLEADER_URL") && line.contains("http://127.0.0.1:9797");
+        assert!(source(file, Units::AsDocumented).lines().any(has_default), "{file}");
+    }
+}
+
 /// The duration of a sample's units of work.
 #[derive(Clone, Copy)]
 enum Units {
     AsDocumented,
-    /// The longest that the page allows.
+    /// The longest that the examples allow.
     Longest,
 }
 
-/// Returns the Python program of the page, or the file with this name.
-fn source(name: &str, units: Units) -> String {
-    let text = match name {
-        "Python" => example("docs/guides/languages.md", name),
-        file => std::fs::read_to_string(Path::new("examples/languages").join(file)).unwrap(),
-    };
+/// Returns the example with this file name.
+fn source(file: &str, units: Units) -> String {
+    let text = std::fs::read_to_string(Path::new("examples/languages").join(file)).unwrap();
     let unit = text.lines().find(|line| line.ends_with("a unit of work, at most 1 s")).expect("a unit of work");
     match units {
         Units::AsDocumented => text,
@@ -117,7 +122,7 @@ fn source(name: &str, units: Units) -> String {
 }
 
 fn python(units: Units) -> Project {
-    python_of(&source("Python", units))
+    python_of(&source("app.py", units))
 }
 
 fn python_of(source: &str) -> Project {
@@ -127,10 +132,7 @@ fn python_of(source: &str) -> Project {
 }
 
 fn file_reader() -> Project {
-    let text = source("Python", Units::Longest);
-    let (imports, main) = (&text[..text.find("LEADER =").unwrap()], &text[text.find("while True:").unwrap()..]);
-    let function = example("docs/guides/languages.md", "Reading the leadership file");
-    Project { reads_file: true, ..python_of(&format!("{imports}\n{function}\n\n{main}")) }
+    Project { reads_file: true, ..python_of(&source("leadership_file.py", Units::Longest)) }
 }
 
 fn go(units: Units) -> Project {
@@ -196,11 +198,6 @@ fn dotnet(units: Units) -> Project {
 }
 
 fn works_only_while_it_leads(project: &Project) {
-    let mut unconfigured = project.command(project.program);
-    unconfigured.env_remove("REDLEADER_URL");
-    let output = run(project.program, unconfigured, TIMEOUT);
-    assert!(output.code != 0 && output.stderr.contains("REDLEADER_URL"), "{}: {}", output.code, output.stderr);
-
     let nodes = Servers::start(3);
     let mut sidecar = Sidecar::start(LOCK, TTL, &nodes.urls());
     let app = project.start(&sidecar.address());
@@ -252,7 +249,7 @@ fn work(token: u64) -> String {
     format!("{token} work")
 }
 
-/// A directory with one program of the page.
+/// A directory with one example.
 struct Project {
     directory: TempDir,
     /// The command line that starts the program.

@@ -1,4 +1,4 @@
-//! Runs the examples of docs/guides/modes.md against a release.
+//! Runs the files of examples/readiness against a release.
 
 use std::path::PathBuf;
 
@@ -16,20 +16,18 @@ pub struct Examples {
 impl Examples {
     /// Loads the examples, and substitutes this release's names for the documented ones.
     pub fn of(release: &Release<'_>) -> Self {
-        let page = std::fs::read_to_string(package().join("docs/guides/modes.md")).expect("the page is there");
-        let [namespace, name] = ["\"default\"", "my-app-redleader"];
-        let page = page.replace(namespace, &format!("\"{}\"", release.name)).replace(name, &release.name);
         let directory = release.cluster.root().join(format!("{}-examples", release.name));
         std::fs::create_dir_all(&directory).expect("the directory is writable");
-        let block = |first: &str| {
-            let blocks = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split_once("```"));
-            let found = blocks.map(|(block, _)| block).find(|block| block.contains(first));
-            found.unwrap_or_else(|| panic!("the page has an example with {first}")).to_owned()
+        let example = |file: &str| {
+            let path = package().join("examples/readiness").join(file);
+            let text = std::fs::read_to_string(path).expect("the example is there");
+            text.replace("\"default\"", &format!("\"{}\"", release.name)).replace("my-app-redleader", &release.name)
         };
-        let check = block("apps_Deployment: |\n");
-        let check = check.split_once("apps_Deployment: |\n").expect("the block has this key").1;
+        let check = example("argocd-cm.yaml");
+        let check = check.split_once("apps_Deployment: |\n").expect("the ConfigMap has this key").1;
         std::fs::write(directory.join("health.lua"), check).expect("the directory is writable");
-        std::fs::write(directory.join("alertmanager.yaml"), block("receivers:\n")).expect("the directory is writable");
+        let routes = example("alertmanager.yaml");
+        std::fs::write(directory.join("alertmanager.yaml"), routes).expect("the directory is writable");
         Self { directory }
     }
 
