@@ -1,4 +1,4 @@
-//! Single pods and their injected twins, side by side through the same events. The result is the guide's table.
+//! Single pods and their injected twins, side by side through the same events. The guide states the conclusion.
 
 mod events;
 mod table;
