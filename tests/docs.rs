@@ -149,7 +149,7 @@ fn arguments(text: &str) -> Vec<String> {
 
 /// An event with several levels is listed once, with one of them.
 #[test]
-fn every_event_above_debug_is_in_the_log_s_tables() {
+fn every_event_above_debug_is_in_the_log_reference() {
     let mut real: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     for file in files_under("src".as_ref()).into_iter().filter(|file| file.extension() == Some("rs".as_ref())) {
         let text = std::fs::read_to_string(file).unwrap();
@@ -161,13 +161,27 @@ fn every_event_above_debug_is_in_the_log_s_tables() {
             }
         }
     }
-    let rows = ["| event | level | fields | meaning |", "| event | level | meaning |"].map(|header| table(LOG, header));
-    for row in rows.iter().flatten() {
-        // A name may contain backticks of its own, which Markdown puts between double ones.
-        let levels = real.remove(row[0].trim()).unwrap_or_else(|| panic!("not logged, or listed twice: {}", row[0]));
-        assert!(levels.contains(row[1].as_str()), "{}: {levels:?}", row[0]);
+    for (name, level) in documented_events() {
+        let levels = real.remove(&name).unwrap_or_else(|| panic!("not logged, or listed twice: {name}"));
+        assert!(levels.contains(level.as_str()), "{name}: {levels:?}");
     }
     assert!(real.is_empty(), "add these events to {LOG}: {real:#?}");
+}
+
+/// Returns the name and level of each event in the log reference's tables and in its lists by level.
+fn documented_events() -> Vec<(String, String)> {
+    let rows = table(LOG, "| event | level | fields | meaning |");
+    let mut events: Vec<(String, String)> = rows.iter().map(|row| (row[0].clone(), row[1].clone())).collect();
+    let page = std::fs::read_to_string(LOG).unwrap();
+    for list in page.split("\nLevel `").skip(1) {
+        let (level, items) = list.split_once("`:\n\n").unwrap();
+        for item in items.lines().map_while(|line| line.strip_prefix("- ")) {
+            // A name may contain backticks of its own, which Markdown puts between double ones.
+            let name = item.split("`: ").next().unwrap().trim_matches('`').trim();
+            events.push((name.to_owned(), level.to_owned()));
+        }
+    }
+    events
 }
 
 #[test]
