@@ -1,5 +1,4 @@
-//! The claims of docs/guides/sharing-redis-nodes.md about Redis nodes that many apps share: their load, and a user for
-//! each team.
+//! The claims of docs/guides/redis.md about Redis nodes that many apps share: their load, and a user for each team.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -63,7 +62,7 @@ fn check_team(servers: &Servers) {
 fn create_user(servers: &Servers) {
     let line = example("charts/redleader-injector/README.md", "A Redis user for each namespace");
     let line = line.replace("PASSWORD", PASSWORD);
-    let mut script = example("docs/guides/sharing-redis-nodes.md", "A user for each team");
+    let mut script = example("docs/guides/redis.md", "A user for each team");
     for (server, written) in servers.iter().zip(["redis://redis-a", "redis://redis-b", "redis://redis-c"]) {
         assert_eq!(server.cli(&line.split_whitespace().collect::<Vec<_>>()).text(), "OK");
         assert!(script.contains(written), "the page names different servers");
