@@ -231,7 +231,7 @@ fn every_acl_line_allows_the_same_commands() {
 /// The CLI accepts the commands in the documented unit files and images.
 #[test]
 fn commands_in_unit_files_and_images_are_understood() {
-    let page = ["docs/guides/process-wrapper.md", "docs/guides/systemd-and-cron.md"]
+    let page = ["docs/guides/process-wrapper.md", "docs/guides/systemd-and-cron.md", "examples/hosts/my-app.service"]
         .map(|path| std::fs::read_to_string(path).unwrap())
         .concat()
         .replace("\\\n", "");

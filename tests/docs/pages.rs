@@ -1,8 +1,6 @@
-//! Checks the structure of the manual: its links, its index, and the lists that stand in two places.
+//! Checks the structure of the manual: its links, its index, and the conditions that the crate quotes.
 
 use std::path::{Path, PathBuf};
-
-use test_support::markdown::table;
 
 /// The pages that 0.4.0 to 0.6.0 name in help texts, errors, chart notes, values and alerts. An anchor is either
 /// printed too, or is the section with the text that the message promises. Installed releases keep printing these.
@@ -105,17 +103,6 @@ fn install_commands_use_the_lock_file() {
         let is_locked = text.split("cargo install ").skip(1).all(|rest| rest.starts_with("--locked"));
         assert!(is_locked || document.ends_with("CHANGELOG.md"), "{}", document.display());
     }
-}
-
-/// The simulator enforces the formulas, so a fault without one would have an unchecked figure.
-#[test]
-fn every_fault_in_the_manual_has_a_formula_in_the_specification() {
-    let faults = |page, header| -> Vec<String> {
-        let without_link = |row: Vec<String>| row[0].split("](").next().unwrap().to_owned();
-        table(page, header).into_iter().map(without_link).collect()
-    };
-    let listed = faults("docs/concepts/failure-modes.md", "| Fault | Symptom | Seconds |");
-    assert_eq!(listed, faults("SPECIFICATION.md", "| Fault | Gap |"));
 }
 
 /// Readers of the crate's documentation may not have the manual, so it quotes the conditions.

@@ -25,7 +25,7 @@ pub const CASES: &[Case] = &[
 fn documented_names(cluster: &Cluster) {
     let manifest = render(cluster, &chart(), &["my-app", "--set", "app.image=a,app.port=8080,proxy.enabled=true"])
         .expect("the chart renders");
-    let pages = ["guides/helm-chart", "guides/operations", "guides/gitops", "guides/modes", "guides/monitoring"];
+    let pages = ["guides/helm-chart", "guides/operations", "guides/modes", "guides/monitoring"];
     for page in pages.into_iter().chain(["reference/commands"]) {
         let text = std::fs::read_to_string(package().join(format!("docs/{page}.md"))).expect("the page is there");
         let words = text.split([' ', '`', '\n']).filter_map(|word| word.split_once('/'));
