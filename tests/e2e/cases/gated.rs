@@ -2,7 +2,7 @@
 
 mod app;
 mod disturbed;
-mod guide;
+pub mod guide;
 mod rollouts;
 mod switch;
 mod unready;

@@ -10,6 +10,11 @@ use test_support::wait::eventually;
 
 const GUIDE: &str = include_str!("../../../../docs/guides/sidecar.md");
 
+/// Returns the guide's manifest.
+pub fn documented() -> &'static str {
+    GUIDE.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the guide has a manifest")
+}
+
 pub fn manifest(cluster: &Cluster) {
     script("cluster", &["tag", IMAGE, concat!("registry.example/redleader:", env!("CARGO_PKG_VERSION"))]);
     script("cluster", &["tag", WEB, "registry.example/my-app:1"]);
@@ -18,8 +23,7 @@ pub fn manifest(cluster: &Cluster) {
     let app = App::new(cluster, "my-app", &[nodes]);
     app.release.install();
 
-    let manifest = GUIDE.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the guide has a manifest");
-    must_succeed("apply", feed(cluster.command("kubectl").args(["apply", "-n", "my-app", "-f", "-"]), manifest));
+    must_succeed("apply", feed(cluster.command("kubectl").args(["apply", "-n", "my-app", "-f", "-"]), documented()));
     let endpoints = EndpointWatch::start(&app.release);
     let service = app.release.service();
     let pods = || cluster.list("/api/v1/namespaces/my-app/pods?labelSelector=app%3Dmy-app");

@@ -1,10 +1,11 @@
-//! The README's monitoring command against the pods of each mode.
+//! The README's monitoring command against the pods of each mode, and of the sidecar guide's manifest.
 //!
 //! The pods are never scheduled, and have the address of a replica on the host. The case `readme` scrapes real ones.
 
 use serde_json::{Value, json};
 
 use super::operator::{CHART, OperatorCrds, check_overview, start_prometheus};
+use crate::cases::gated::guide;
 use crate::cluster::{Cluster, must_succeed, package};
 use crate::release::{LONG, chart, render};
 use test_support::tutorial::Step;
@@ -34,11 +35,12 @@ pub fn each_is_scraped_once(cluster: &Cluster) {
     for (name, values) in RELEASES.into_iter().chain([has_own_monitor]) {
         let values = format!("fullnameOverride={name},listen=:{port},app.image=app,app.port=8080,{values}");
         let manifest = render(cluster, &chart(), &[name, "--set", &values]).unwrap_or_else(|err| panic!("{err}"));
-        let objects = redleader::program::inject::objects(&manifest).expect("the chart renders YAML");
-        for workload in objects.iter().filter(|object| object["spec"]["template"].is_object()) {
-            create_pod(cluster, workload, host);
-        }
+        create_pods(cluster, &manifest, host);
     }
+    create_pods(cluster, &guide::documented().replace("9797", port), host);
+    let mut expected = Vec::from(RELEASES.map(|(name, _)| name));
+    expected.push("my-app");
+    expected.sort_unstable();
 
     let _crds = OperatorCrds::install(cluster);
     let steps = Step::all(include_str!("../../../../README.md"));
@@ -54,11 +56,19 @@ pub fn each_is_scraped_once(cluster: &Cluster) {
     let mut scraped = eventually("each release is scraped", LONG, || {
         let targets = prometheus.api("/api/v1/targets")["activeTargets"].as_array()?.clone();
         let pods = targets.iter().map(|target| target["labels"]["pod"].as_str().expect("a pod").to_owned());
-        (targets.len() >= RELEASES.len()).then(|| pods.collect::<Vec<_>>())
+        (targets.len() >= expected.len()).then(|| pods.collect::<Vec<_>>())
     });
     scraped.sort();
-    assert_eq!(scraped, RELEASES.map(|(name, _)| name));
+    assert_eq!(scraped, expected);
     cluster.kubectl(&["delete", "namespace", NAMESPACE, "--wait=false"]);
+}
+
+/// Creates one pod for each workload in the manifest.
+fn create_pods(cluster: &Cluster, manifest: &str, address: &str) {
+    let objects = redleader::program::inject::objects(manifest).expect("the manifest is YAML");
+    for workload in objects.iter().filter(|object| object["spec"]["template"].is_object()) {
+        create_pod(cluster, workload, address);
+    }
 }
 
 fn create_pod(cluster: &Cluster, workload: &Value, address: &str) {
