@@ -31,6 +31,9 @@ impl MariaDb {
         let mut server = Command::new("/usr/sbin/mariadbd");
         server.args(["--no-defaults", &data, "--user=root", "--skip-networking"]).args(options);
         server.arg(format!("--socket={}", directory.join("socket").display()));
+        // The tests rely on a blocked call staying in the queue. InnoDB times that wait on the wall clock, so a step of
+        // the host's clock past the default of 50 s would end it.
+        server.arg("--innodb-lock-wait-timeout=86400");
         let mariadb = Self { _process: Process::start("mariadbd", server), directory };
         eventually("MariaDB answers", TIMEOUT, || {
             let mut client = mariadb.client_as("root");
