@@ -235,8 +235,9 @@ fn a_child_and_its_watchdog_get_five_redleader_env_vars_and_no_secret() {
     // Its standard input is that of the wrapper, and not a socket.
     let own = std::fs::read_link(format!("/proc/{}/fd/0", replica.pid())).unwrap();
     assert_eq!(std::fs::read_to_string(&stdin).unwrap().trim(), own.to_str().unwrap());
-    let name = || std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap();
-    eventually("the script runs its last command", SOON, || (name().trim() == "sleep").then_some(()));
+    // Until the command sleeps, its dynamic loader may have a library open.
+    let stat = || std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
+    eventually("the script's last command sleeps", SOON, || stat().contains("(sleep) S").then_some(()));
     // The descriptors of the wrapper are passed on, and no others.
     let open = |pid: u32| -> Vec<String> {
         let files = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap();
