@@ -6,6 +6,7 @@ use crate::cases::events::LOST;
 use crate::cluster::{Cluster, seconds_since};
 use crate::release::{LONG, Release};
 use crate::witness::Witness;
+use test_support::assert_safe;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually};
 
@@ -37,6 +38,11 @@ pub fn under_a_budget(cluster: &Cluster) {
         subject.remove();
     });
     for (witness, subject) in witnesses.into_iter().zip(&subjects) {
-        witness.finish().assert_clean(&format!("{} by the logs", subject.name()));
+        let report = witness.finish();
+        report.print(&format!("{} by the logs", subject.name()));
+        // A StatefulSet's new pod has the name of the old one, so the times show the move, and not the names.
+        let (before, after): (Vec<_>, Vec<_>) = report.terms.iter().partition(|term| term.start < began);
+        assert!(!before.is_empty() && !after.is_empty(), "the logs miss the move: {:#?}", report.terms);
+        assert_safe!(report.terms.iter().all(|term| term.token != 0), "a token is missing: {:?}", report.terms);
     }
 }
