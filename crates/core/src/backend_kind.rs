@@ -21,7 +21,7 @@ impl BackendKind {
 
     /// Returns the kind of backend that has these nodes.
     ///
-    /// This is only for messages about the `/leader` JSON and `Leadership`, whose released fields say nothing else
+    /// This is for readers of the `/leader` JSON and `Leadership`, whose released fields say nothing else
     /// about the backend. A Redis node is named by its address, and a Lease `lease NAMESPACE/NAME`.
     #[must_use]
     pub fn of<'a>(nodes: impl IntoIterator<Item = &'a str>) -> Self {
