@@ -1,33 +1,33 @@
-//! Reads the open ports of this network namespace from /proc/self/net.
+//! Reads the open ports of this network namespace from the kernel.
 //!
 //! Unlike a connection attempt, this finds UDP ports and ports on any address, and is invisible to the app.
 
-use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader};
-use std::net::{IpAddr, SocketAddr};
+mod table;
+mod sock_diag;
+mod procfs;
 
-/// The state code of a listening TCP socket.
-const LISTENING: &str = "0A";
-/// The state code of an unconnected UDP socket.
-const UNCONNECTED: &str = "07";
-/// The read buffer size, about one line. The kernel scans all of the host's connections until the buffer is full, so a
-/// larger buffer is slower.
-const BUFFER: usize = 128;
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::{fs, io};
+
+use tracing::debug;
+
+pub(super) use table::Listener;
+use table::Table;
 
 /// Returns the ports that other processes listen on, and stops reading as soon as they satisfy `is_enough`.
 ///
-/// Linux lists listeners first, so an open port is found quickly. gVisor lists sockets in random order, so a port
-/// counts as closed only after every table was read to its end.
+/// gVisor lists sockets in random order, so a port counts as closed only after every table was read to its end.
 pub(crate) fn open_ports(is_enough: impl Fn(&BTreeSet<u16>) -> bool) -> io::Result<BTreeSet<u16>> {
     let links = fs::read_dir("/proc/self/fd")?.filter_map(|file| fs::read_link(file.ok()?.path()).ok());
     let own: BTreeSet<String> = links.map(|link| link.to_string_lossy().into_owned()).collect();
+
     let mut ports = BTreeSet::new();
-    for (table, open) in [("tcp", LISTENING), ("tcp6", LISTENING), ("udp", UNCONNECTED), ("udp6", UNCONNECTED)] {
-        for line in lines(table)? {
-            let line = line?;
-            let Some((address, state, inode)) = parse(&line) else { continue };
-            if state == open && !own.contains(&format!("socket:[{inode}]")) {
+    for table in Table::ALL {
+        for socket in sockets(table)? {
+            if let Some(Listener { address, inode }) = socket?
+                && !own.contains(&format!("socket:[{inode}]"))
+            {
                 ports.insert(address.port());
             }
             if is_enough(&ports) {
@@ -38,13 +38,6 @@ pub(crate) fn open_ports(is_enough: impl Fn(&BTreeSet<u16>) -> bool) -> io::Resu
     Ok(ports)
 }
 
-/// A listening TCP socket. A restarted app has another inode.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Listener {
-    pub(super) address: SocketAddr,
-    inode: String,
-}
-
 impl Listener {
     /// Returns true if the socket is bound to this address, or to all addresses of its family.
     pub(super) fn accepts(&self, to: SocketAddr) -> bool {
@@ -53,9 +46,9 @@ impl Listener {
         self.address.port() == to.port() && (is_wildcard || ip == to.ip())
     }
 
-    /// Returns true if the socket still listens. This reads no further than its line.
+    /// Returns true if the socket still listens.
     pub(super) fn is_open(&self) -> io::Result<bool> {
-        let table = if self.address.is_ipv4() { "tcp" } else { "tcp6" };
+        let table = if self.address.is_ipv4() { Table::TCP } else { Table::TCP6 };
         for listener in listeners_in(table)? {
             if listener? == *self {
                 return Ok(true);
@@ -68,50 +61,55 @@ impl Listener {
 /// Returns the listening TCP sockets. It skips the connections, of which a proxy has thousands, and can therefore miss
 /// a listener on gVisor.
 pub(super) fn listeners() -> io::Result<Vec<Listener>> {
-    listeners_in("tcp")?.chain(listeners_in("tcp6")?).collect()
+    listeners_in(Table::TCP)?.chain(listeners_in(Table::TCP6)?).collect()
 }
 
-fn listeners_in(table: &str) -> io::Result<impl Iterator<Item = io::Result<Listener>>> {
-    let listener = |line: String| {
-        let (address, state, inode) = parse(&line)?;
-        (state == LISTENING).then(|| Listener { address, inode: inode.to_owned() })
-    };
-    Ok(lines(table)?.map_while(move |line| line.map(listener).transpose()))
+/// Returns the listeners at the start of a TCP table, where Linux has all of them.
+fn listeners_in(table: Table) -> io::Result<impl Iterator<Item = io::Result<Listener>>> {
+    Ok(sockets(table)?.map_while(Result::transpose))
 }
 
-/// Returns the lines of a socket table, without its heading.
-fn lines(table: &str) -> io::Result<impl Iterator<Item = io::Result<String>> + use<>> {
-    let file = match File::open(format!("/proc/self/net/{table}")) {
-        // The kernel has no IPv6 support.
-        Err(err) if err.kind() == io::ErrorKind::NotFound && table.ends_with('6') => None,
-        file => Some(file?),
-    };
-    Ok(file.into_iter().flat_map(|file| BufReader::with_capacity(BUFFER, file).lines().skip(1)))
-}
-
-/// Parses the local address, state and inode from a line of a socket table.
-fn parse(line: &str) -> Option<(SocketAddr, &str, &str)> {
-    let fields: Vec<&str> = line.split_whitespace().collect();
-    let (ip, port) = fields.get(1)?.rsplit_once(':')?;
-    let address = SocketAddr::new(parse_ip(ip)?, u16::from_str_radix(port, 16).ok()?);
-    Some((address, fields.get(3)?, fields.get(9)?))
-}
-
-/// Parses an address that the kernel has printed as 32-bit numbers in the host's byte order.
-fn parse_ip(hex: &str) -> Option<IpAddr> {
-    let mut bytes = Vec::new();
-    for start in (0..hex.len()).step_by(8) {
-        bytes.extend(u32::from_str_radix(hex.get(start..start + 8)?, 16).ok()?.to_ne_bytes());
+/// Returns a table's listeners, and `None` for each other socket that had to be read.
+fn sockets(table: Table) -> io::Result<Box<dyn Iterator<Item = io::Result<Option<Listener>>>>> {
+    match sock_diag::listeners(table) {
+        Ok(listeners) => Ok(Box::new(listeners.into_iter().map(|listener| Ok(Some(listener))))),
+        // gVisor lacks sock_diag, and a sandbox or a security module may forbid it.
+        Err(err) => {
+            debug!(%err, "cannot use sock_diag: reading /proc/self/net");
+            Ok(Box::new(procfs::sockets(table)?))
+        }
     }
-    let ipv4 = <[u8; 4]>::try_from(&*bytes).map(IpAddr::from);
-    ipv4.or_else(|_| <[u8; 16]>::try_from(&*bytes).map(IpAddr::from)).ok()
 }
 
 #[cfg(test)]
 mod tests {
-    use std::net::TcpListener;
+    use std::net::{TcpListener, TcpStream, UdpSocket};
 
     use super::*;
+
+    #[test]
+    fn both_sources_find_the_same_listeners_and_no_connections() {
+        // These need several parts of a dump.
+        let tcp = Vec::from_iter((0..200).map(|_| TcpListener::bind("127.0.7.1:0").unwrap()));
+        let _connection = TcpStream::connect(tcp[0].local_addr().unwrap()).unwrap();
+        let _udp = UdpSocket::bind("127.0.7.1:0").unwrap();
+        // These fail on a host without IPv6.
+        let tcp6 = TcpListener::bind("[::ffff:127.0.7.1]:0");
+        let udp6 = UdpSocket::bind("[::ffff:127.0.7.1]:0");
+        let ours = |all: Vec<Listener>| {
+            let bound = all.into_iter().filter(|found| found.address.ip().to_canonical().to_string() == "127.0.7.1");
+            BTreeSet::from_iter(bound.map(|found| (found.address, found.inode)))
+        };
+
+        for (table, count) in Table::ALL.into_iter().zip([200, tcp6.iter().len(), 1, udp6.iter().len()]) {
+            // A table that changes between two reads of /proc can lose a line, and other tests open sockets too.
+            test_support::eventually("both sources agree", test_support::BRIEF, || {
+                let asked = ours(sock_diag::listeners(table).unwrap());
+                let read = ours(procfs::sockets(table).unwrap().filter_map(Result::unwrap).collect());
+                (asked.len() == count && asked == read).then_some(())
+            });
+        }
+    }
 
     #[test]
     fn a_listener_accepts_only_its_own_addresses_and_is_not_mistaken_for_its_successor() {
@@ -122,7 +120,7 @@ mod tests {
             let accepts = |ip: [u8; 4]| listener.accepts((ip, address.port()).into());
             assert_eq!([[127, 0, 0, 1], [10, 0, 0, 7]].map(accepts), accepted, "{bound}");
             assert!(listener.is_open().unwrap());
-            assert!(!Listener { inode: "0".to_owned(), ..listener }.is_open().unwrap());
+            assert!(!Listener { inode: 0, ..listener }.is_open().unwrap());
         }
     }
 }
