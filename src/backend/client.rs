@@ -17,6 +17,8 @@ use crate::backend::lock::{LockId, Locks};
 pub use crate::backend::redis::node::ClientEvent;
 use crate::backend::redis::node::NodeSettings;
 use crate::backend::redis::node::request::{Listen, Requester};
+#[cfg(feature = "program")]
+use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::backend::redis::replica_info::Describe;
 use crate::backend::redis::script::Scripts;
 use crate::clock::{self, BootTimer, Moment};
@@ -111,6 +113,13 @@ impl Client {
         {
             redis.wakes.remove(name, id);
         }
+    }
+
+    /// Returns the Redis nodes, with the addresses that this client reaches.
+    #[cfg(feature = "program")]
+    pub(crate) fn election_nodes(&self) -> ElectionNodes {
+        let Backend::Redis(redis) = &self.backend else { return ElectionNodes(Arc::default()) };
+        ElectionNodes(redis.nodes.iter().map(|node| (node.settings.clone(), node.reached.subscribe())).collect())
     }
 
     /// Returns the number of other candidates for the same lock in this process.

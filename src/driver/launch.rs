@@ -15,6 +15,8 @@ use super::watch::{self, Watch};
 use super::work::Work;
 use crate::backend::cas::CasNode;
 use crate::backend::redis::node::NodeSettings;
+#[cfg(feature = "program")]
+use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::backend::redis::script::{Scripts, fingerprint};
 use crate::clock::{self, Moment};
 use redleader_core::backend_kind::BackendKind;
@@ -136,6 +138,12 @@ impl Election {
 
     pub(crate) fn wake(&self) -> Wake {
         self.handle.wake(&self.new.driver.id)
+    }
+
+    /// Returns the Redis nodes, for listings and roll calls.
+    #[cfg(feature = "program")]
+    pub(crate) fn nodes(&self) -> ElectionNodes {
+        self.handle.client().election_nodes()
     }
 
     /// Enables lock recovery, given this process's host fingerprint and a holder that is known to be dead.

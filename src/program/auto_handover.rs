@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use tracing::{info, warn};
 
-use crate::backend::redis::node::NodeSettings;
+use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::backend::redis::node::subscription::listing::{self, Listing};
 use crate::clock;
 use crate::driver::requests::Requests;
@@ -25,7 +25,7 @@ use redleader_core::request::Request;
 /// The automatic handovers of a sidecar on Redis nodes.
 pub(crate) struct AutoHandover {
     pub(crate) lock: LockName,
-    pub(crate) nodes: Vec<NodeSettings>,
+    pub(crate) nodes: ElectionNodes,
     pub(crate) monitor: Arc<AppMonitor>,
     pub(crate) watch: Watch,
     pub(crate) requests: Requests,
@@ -74,7 +74,7 @@ impl AutoHandover {
     /// Lists the replicas. Fails if no Redis node could be asked.
     async fn list(&self) -> Result<Listing, String> {
         let number = random::number().map_err(|err| err.to_string())?;
-        let nodes = listing::reachable(&self.nodes, &self.watch.leadership());
+        let nodes = self.nodes.reachable(&self.watch.leadership());
         let listing = listing::list(&self.lock, &nodes, number).await;
         match listing.failures.first() {
             Some((node, failure)) if listing.failures.len() == nodes.len() => Err(format!("{node}: {}", failure.text)),

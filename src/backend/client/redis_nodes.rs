@@ -19,7 +19,7 @@ type Events = VecDeque<ClientEvent>;
 
 /// The nodes in their configured order, and the locks that wait for their release notifications.
 pub(super) struct RedisNodes {
-    nodes: Vec<Node>,
+    pub(super) nodes: Vec<Node>,
     pub(super) wakes: Arc<Wakes>,
 }
 

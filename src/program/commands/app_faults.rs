@@ -1,5 +1,6 @@
 //! Collects the reasons why the apps of a lock's replicas do not serve, for `status` and `doctor`.
 
+use crate::backend::redis::node::subscription::callee::Callee;
 use crate::program::commands::control;
 use crate::program::commands::observe::Observation;
 use crate::program::config::Target;
@@ -14,7 +15,7 @@ pub(super) async fn of_replicas(
 ) -> Vec<ReplicaFault> {
     if target.lease.is_none() {
         let answered = target.nodes.iter().zip(&seen.nodes).filter(|(_, state)| state.error.is_none());
-        let nodes: Vec<_> = answered.map(|(node, _)| node.clone()).collect();
+        let nodes: Vec<_> = answered.map(|(node, _)| Callee::by_name(node)).collect();
         return faults_of_replicas(&target.lock, &nodes).await;
     }
     let Some(control) = control else { return Vec::new() };

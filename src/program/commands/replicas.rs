@@ -7,6 +7,7 @@ use serde_json::json;
 use crate::api_server::LeaseLock;
 use crate::backend::redis::error::Failure;
 use crate::backend::redis::node::subscription::listing::{Listing, list};
+use crate::backend::redis::node::subscription::callee::Callee;
 use crate::backend::redis::replica_info::ReplicaInfo;
 use crate::program::commands::CommandOutput;
 use crate::program::commands::layout::{count, table, wrap};
@@ -25,8 +26,9 @@ pub async fn replicas(config: ReplicasConfig) -> CommandOutput {
     if let Some(lease) = &target.lease {
         return CommandOutput::error(ExitCode::Refused, on_lease(lease));
     }
+    let nodes = Vec::from_iter(target.nodes.iter().map(Callee::by_name));
     let mut listing = match random::number() {
-        Ok(number) => list(&target.lock, &target.nodes, number).await,
+        Ok(number) => list(&target.lock, &nodes, number).await,
         Err(error) => return CommandOutput::without_nodes(&error),
     };
     listing.replicas.sort_by_key(|replica| (replica.role == "standby", replica.identity.clone()));

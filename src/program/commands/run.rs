@@ -27,6 +27,7 @@ use self::recovery::enable_lock_recovery;
 use self::reporting::Reporting;
 use self::shutdown::{Components, supervise};
 use crate::api_server::LeaseLock;
+use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::driver::launch::{Election, ElectionConfig};
 use crate::metrics::Metrics;
 use crate::program::app_health::{self, AppMonitor};
@@ -73,7 +74,8 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     log_started(&config, shutdown.stops_within);
     let plan = shutdown.stop_plan.map(|stop_plan| work::plan(programs, &config, stop_plan, &listeners, inherited));
     let health = watch_app(&config, &endpoints, proxy.as_ref(), publishing.as_ref());
-    start_auto_handover(&config, &endpoints, &health);
+    let nodes = election.nodes();
+    start_auto_handover(&config, &endpoints, &nodes, &health);
     let (work, state) = work::wrapper(plan, &endpoints, proxy.as_ref(), health)?;
     handle_ctrl_z(&config, &inherited, &endpoints, shutdown.stops_within)?;
     let reporting = Reporting::start(publishing, &config, &endpoints);
@@ -84,7 +86,7 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     }
     election.start(None);
     let app_ports = config.app_ready.as_ref().and_then(|ready| ready.detect.clone()).unwrap_or_default();
-    let components = Components { work, proxy, app_ports, state, reporting, listeners, endpoints };
+    let components = Components { work, proxy, app_ports, state, reporting, listeners, endpoints, nodes };
     let result = runtime.block_on(supervise(components, signals, shutdown.timeout));
 
     // Even after a failure, the child must not outlive this process.
@@ -193,7 +195,7 @@ fn watch_app(
 }
 
 /// Starts the handovers to a ready standby. Must be called inside a tokio runtime.
-fn start_auto_handover(config: &Config, endpoints: &Endpoints, monitor: &Arc<AppMonitor>) {
+fn start_auto_handover(config: &Config, endpoints: &Endpoints, nodes: &ElectionNodes, monitor: &Arc<AppMonitor>) {
     let app = &config.watched_app;
     // A Lease has no list of replicas, and a wrapper's standbys run no app that could be ready.
     if config.target.lease.is_some() || app.has_command {
@@ -202,7 +204,7 @@ fn start_auto_handover(config: &Config, endpoints: &Endpoints, monitor: &Arc<App
 
     let handover = AutoHandover {
         lock: config.target.lock.clone(),
-        nodes: config.target.nodes.clone(),
+        nodes: nodes.clone(),
         monitor: Arc::clone(monitor),
         watch: endpoints.watch.clone(),
         requests: endpoints.requests.clone(),

@@ -20,8 +20,8 @@ use thiserror::Error;
 
 use super::endpoints::{Endpoints, leader, read};
 use super::response::line;
-use crate::backend::redis::node::NodeSettings;
-use crate::backend::redis::node::subscription::{listing, roll_call};
+use crate::backend::redis::node::subscription::callee::ElectionNodes;
+use crate::backend::redis::node::subscription::roll_call;
 use crate::driver::requests::NotTaken;
 use crate::input::{duration, user_text};
 use redleader_core::event::StepDown;
@@ -140,7 +140,7 @@ async fn reject_browsers(request: HttpRequest, next: Next) -> Response {
 
 async fn resign(
     State(endpoints): State<Arc<Endpoints>>,
-    nodes: Option<Extension<Arc<[NodeSettings]>>>,
+    nodes: Option<Extension<ElectionNodes>>,
     uri: Uri,
 ) -> Response {
     let Resignation { cooldown, to } = match Resignation::read(uri.query().unwrap_or_default()) {
@@ -187,9 +187,9 @@ async fn resign(
 }
 
 /// Returns the rejection message if the successor is definitely not running.
-async fn unknown_successor(endpoints: &Endpoints, nodes: &[NodeSettings], to: &Identity) -> Option<String> {
+async fn unknown_successor(endpoints: &Endpoints, nodes: &ElectionNodes, to: &Identity) -> Option<String> {
     let leadership = endpoints.watch.leadership();
-    let mut up = listing::reachable(nodes, &leadership);
+    let mut up = nodes.reachable(&leadership);
     // Querying one quorum is enough, because any two quorums share a node.
     up.truncate(leadership.quorum);
     let all = roll_call::identities_if_absent(to, &endpoints.reporter.replica().lock, &up).await?;

@@ -11,7 +11,7 @@ use tracing::debug;
 use super::endpoints::Endpoints;
 use super::response::json;
 use crate::app_fault::AppFault;
-use crate::backend::redis::node::NodeSettings;
+use crate::backend::redis::node::subscription::callee::{Callee, ElectionNodes};
 use crate::backend::redis::node::subscription::listing;
 use crate::random;
 use redleader_core::name::LockName;
@@ -64,7 +64,7 @@ impl From<ReplicaFaultJson> for ReplicaFault {
 }
 
 /// Asks all replicas through these Redis nodes. The result only explains a failure, so an error leaves it empty.
-pub async fn faults_of_replicas(lock: &LockName, nodes: &[NodeSettings]) -> Vec<ReplicaFault> {
+pub(crate) async fn faults_of_replicas(lock: &LockName, nodes: &[Callee]) -> Vec<ReplicaFault> {
     let number = match random::number() {
         Ok(number) => number,
         Err(err) => {
@@ -91,12 +91,12 @@ pub(super) async fn own_fault(State(endpoints): State<Arc<Endpoints>>) -> Respon
 
 pub(super) async fn faults(
     State(endpoints): State<Arc<Endpoints>>,
-    nodes: Option<Extension<Arc<[NodeSettings]>>>,
+    nodes: Option<Extension<ElectionNodes>>,
     has_command: Option<Extension<HasCommand>>,
 ) -> Response {
     let replica = endpoints.reporter.replica();
     let leadership = endpoints.watch.leadership();
-    let up = listing::reachable(nodes.as_ref().map_or(&[], |nodes| nodes), &leadership);
+    let up = nodes.map(|nodes| nodes.reachable(&leadership)).unwrap_or_default();
     let mut replicas = if up.is_empty() { Vec::new() } else { faults_of_replicas(&replica.lock, &up).await };
 
     // A Lease has no roll call, and an ACL may forbid one.

@@ -12,6 +12,8 @@ pub(crate) mod listing;
 pub(crate) mod roll_call;
 #[cfg(feature = "program")]
 mod caller;
+#[cfg(feature = "program")]
+pub(crate) mod callee;
 mod responder;
 
 use std::sync::Arc;

@@ -3,13 +3,12 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr};
-use std::sync::Arc;
 
 use axum::Extension;
 use tokio::sync::watch;
 use tracing::warn;
 
-use crate::backend::redis::node::NodeSettings;
+use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::program::config::{Config, Listen, default_control};
 use crate::program::http::{self, BindError, ControlAddress, Endpoints, HasCommand, Listener};
 
@@ -17,8 +16,6 @@ use crate::program::http::{self, BindError, ControlAddress, Endpoints, HasComman
 pub(super) struct Listeners {
     public: Option<Listener>,
     control: Option<Listener>,
-    /// The Redis nodes, through which the control endpoints discover other replicas.
-    nodes: Arc<[NodeSettings]>,
     has_command: HasCommand,
     /// The URL of `--listen` for local processes.
     pub(super) url: Option<String>,
@@ -59,7 +56,6 @@ impl Listeners {
         Ok(Self {
             public,
             control,
-            nodes: config.target.nodes.as_slice().into(),
             has_command: HasCommand(config.watched_app.has_command),
             url: address.map(|address| format!("http://{address}")),
             control_address,
@@ -69,6 +65,7 @@ impl Listeners {
     pub(super) fn serve(
         self,
         endpoints: &Endpoints,
+nodes: ElectionNodes,
         stopped: &watch::Receiver<bool>,
     ) -> tokio::task::JoinSet<io::Result<()>> {
         let mut serving = tokio::task::JoinSet::new();
@@ -81,7 +78,7 @@ impl Listeners {
         }
         if let Some(listener) = self.control {
             let router =
-                http::control(endpoints.clone()).layer(Extension(self.nodes)).layer(Extension(self.has_command));
+                http::control(endpoints.clone()).layer(Extension(nodes)).layer(Extension(self.has_command));
             serving.spawn(http::serve(listener, router, until(stopped.clone())));
         }
         serving

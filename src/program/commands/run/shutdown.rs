@@ -11,6 +11,7 @@ use tracing::info;
 use super::error::RunError;
 use super::listeners::Listeners;
 use super::reporting::Reporting;
+use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::driver::watch::End;
 use crate::program::app_health::termination::PodTermination;
 use crate::program::http::Endpoints;
@@ -28,6 +29,8 @@ pub(super) struct Components {
     pub(super) reporting: Reporting,
     pub(super) listeners: Listeners,
     pub(super) endpoints: Endpoints,
+    /// The Redis nodes, through which the control endpoints discover other replicas.
+    pub(super) nodes: ElectionNodes,
 }
 
 /// Runs all components, then stops them in order: the work, the election, the reporting tasks and HTTP. Returns the
@@ -37,9 +40,9 @@ pub(super) async fn supervise(
     mut signals: StopSignals,
     limit: Duration,
 ) -> Result<u8, RunError> {
-    let Components { work, proxy, app_ports, state, reporting, listeners, endpoints } = components;
+    let Components { work, proxy, app_ports, state, reporting, listeners, endpoints, nodes } = components;
     let (stop, stopped) = watch::channel(false);
-    let mut serving = listeners.serve(&endpoints, &stopped);
+    let mut serving = listeners.serve(&endpoints, nodes, &stopped);
     let mut code = work.is_none().then_some(ExitCode::Success.code());
     let pod_termination = work.is_none().then(|| PodTermination::watch(endpoints.watch.clone()));
     let mut work = std::pin::pin!(finish(work));

@@ -1,8 +1,9 @@
 //! The connections from which a roll call or a request for the list of replicas is sent.
 
 use super::Channels;
+use super::callee::Callee;
 use crate::backend::redis::error::Failure;
-use crate::backend::redis::node::dial::{Budget, Reached, dial};
+use crate::backend::redis::node::dial::{Budget, Reached, dial, dial_again};
 use crate::backend::redis::node::handshake::log_in;
 use crate::backend::redis::node::publish;
 use crate::backend::redis::node::resolver::Resolver;
@@ -20,9 +21,14 @@ pub(super) struct Caller<'a> {
 }
 
 impl<'a> Caller<'a> {
-    pub(super) async fn connect(node: &'a NodeSettings, lock: &'a LockName) -> Result<Self, Failure> {
+    pub(super) async fn connect(callee: &'a Callee, lock: &'a LockName) -> Result<Self, Failure> {
+let node = &callee.settings;
         let budget = Budget::new(node.connect_timeout);
-        let (mut wire, endpoint) = dial(&node.url, &node.tls, &mut Resolver::default(), budget).await?;
+        let (mut wire, endpoint) = match &callee.reached {
+Some(reached) => (dial_again(&node.url, &node.tls, reached, budget).await?, reached.clone()),
+None => dial(&node.url, &node.tls, &mut Resolver::default(), budget).await?,
+};
+
         budget.wait(Kind::Timeout, "the server's first answer", log_in(&mut wire, node)).await?;
         Ok(Self { node, lock, wire, endpoint })
     }

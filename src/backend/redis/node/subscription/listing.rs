@@ -11,10 +11,9 @@ use super::Channels;
 use super::caller::Caller;
 use super::responder::{LIST, LISTED, Topic, pause_after_answer};
 use crate::backend::redis::error::Failure;
-use crate::backend::redis::node::settings::NodeSettings;
+use super::callee::Callee;
 use crate::backend::redis::replica_info::ReplicaInfo;
 use crate::clock;
-use redleader_core::leadership::Leadership;
 use redleader_core::name::LockName;
 use redleader_core::reply::Kind;
 
@@ -38,13 +37,8 @@ pub(crate) struct Listing {
     pub(crate) failures: Vec<(String, Failure)>,
 }
 
-/// Returns the nodes that answer this replica. Any other would delay a listing by its connect timeout.
-pub(crate) fn reachable(nodes: &[NodeSettings], leadership: &Leadership) -> Vec<NodeSettings> {
-    nodes.iter().zip(&leadership.nodes).filter(|(_, view)| view.up).map(|(node, _)| node.clone()).collect()
-}
-
 /// Sends request `number` through all nodes at once. Each process answers it once, on one of them.
-pub(crate) async fn list(lock: &LockName, nodes: &[NodeSettings], number: u64) -> Listing {
+pub(crate) async fn list(lock: &LockName, nodes: &[Callee], number: u64) -> Listing {
     let (mut listing, mut streams) = (Listing::default(), Vec::new());
     for (node, asked) in nodes.iter().zip(join_all(nodes.iter().map(|node| ask(lock, node, number))).await) {
         match asked {
@@ -53,7 +47,7 @@ pub(crate) async fn list(lock: &LockName, nodes: &[NodeSettings], number: u64) -
                 let next = async |mut channels: Channels| Some((channels.next().await.ok()?, channels));
                 streams.push(Box::pin(stream::unfold(channels, next)));
             }
-            Err(failure) => listing.failures.push((node.url.name(), failure)),
+            Err(failure) => listing.failures.push((node.settings.url.name(), failure)),
         }
     }
     let messages = stream::select_all(streams).filter_map(async |message| message.map(|[_, text]| text));
@@ -88,7 +82,7 @@ impl Listing {
 }
 
 /// Subscribes and sends the request on one node. Returns the subscription and the number of other subscribers.
-async fn ask(lock: &LockName, node: &NodeSettings, number: u64) -> Result<(Channels, usize), Failure> {
+async fn ask(lock: &LockName, node: &Callee, number: u64) -> Result<(Channels, usize), Failure> {
     let mut caller = Caller::connect(node, lock).await?;
     let subscribers = caller.count_subscribers().await?;
     if subscribers > MAX_SUBSCRIBERS {

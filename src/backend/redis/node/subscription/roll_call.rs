@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::caller::Caller;
-use crate::backend::redis::node::settings::NodeSettings;
+use super::callee::Callee;
 use crate::{clock, random};
 use redleader_core::name::{Identity, LockName};
 
@@ -22,7 +22,7 @@ const MAX_LISTENERS: usize = 100;
 pub(crate) async fn identities_if_absent(
     wanted: &Identity,
     lock: &LockName,
-    nodes: &[NodeSettings],
+    nodes: &[Callee],
 ) -> Option<BTreeSet<String>> {
     let calls = async {
         let mut all = BTreeSet::new();
@@ -35,7 +35,7 @@ pub(crate) async fn identities_if_absent(
 }
 
 /// Runs the roll call on one node.
-async fn call(wanted: &Identity, lock: &LockName, node: &NodeSettings) -> Option<BTreeSet<String>> {
+async fn call(wanted: &Identity, lock: &LockName, node: &Callee) -> Option<BTreeSet<String>> {
     let mut caller = Caller::connect(node, lock).await.ok()?;
     caller.count_subscribers().await.ok().filter(|listeners| *listeners <= MAX_LISTENERS)?;
     let mut channels = caller.subscribe().await.ok()?;
