@@ -7,6 +7,7 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 use tracing::debug;
 
 use super::checker::Checker;
+use super::http::Pass;
 use super::probe::Probe;
 use super::settings::ContainerProbes;
 use crate::clock::{self, Moment};
@@ -18,31 +19,65 @@ pub(super) enum ProbeResult {
     Pending,
     /// A probe fails for this reason.
     Failed(String),
-    /// The probes pass. The kubelet runs them on a schedule of its own, and has the same result by this time.
-    Passed { kubelet_agrees_at: Moment },
+    /// The probes pass. The kubelet runs them on a schedule of its own, and may not have the same result yet.
+    Passed { kubelet_agrees: bool },
 }
+
+/// The state of one probe.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Progress {
+    /// The result after the thresholds: the time since which the probe passes, or the reason why it fails.
+    result: Option<Result<Moment, String>>,
+    /// The first of the runs since the last failure or broken body.
+    flawless_since: Option<Moment>,
+}
+
+/// The positions of the probes in the order in which they have to pass.
+const STARTUP: usize = 0;
+const READINESS: usize = 1;
 
 /// The probes of one run of the app. They stop when this is dropped.
 pub(super) struct RunningProbes {
+    probes: ContainerProbes,
+    /// The kubelet counts initial delays from the container's start, which is unknown but not later than this.
+    started_at: Moment,
     task: JoinHandle<()>,
-    result: watch::Receiver<ProbeResult>,
+    progress: watch::Receiver<[Progress; 2]>,
 }
 
 impl RunningProbes {
     /// Starts probing an app that has just opened its port.
     pub(super) fn start(probes: ContainerProbes) -> Self {
-        let (sender, result) = watch::channel(ProbeResult::Pending);
-        Self { task: tokio::spawn(run(probes, sender)), result }
+        let started_at = clock::now();
+        let (sender, progress) = watch::channel(Default::default());
+        Self { task: tokio::spawn(run(probes.clone(), started_at, sender)), probes, started_at, progress }
     }
 
-    pub(super) fn result(&mut self) -> ProbeResult {
-        self.result.borrow_and_update().clone()
+    pub(super) fn result(&mut self, leads: bool, now: Moment) -> ProbeResult {
+        let progress = self.progress.borrow_and_update();
+        let mut agrees_at = self.started_at;
+        for (probe, progress) in [&self.probes.startup, &self.probes.readiness].into_iter().zip(&*progress) {
+            let Some(probe) = probe else { continue };
+            let mut passes_from = match &progress.result {
+                None => return ProbeResult::Pending,
+                Some(Err(reason)) => return ProbeResult::Failed(reason.clone()),
+                Some(Ok(since)) => agrees_at.max(*since),
+            };
+
+            // `failureThreshold` protects only a container that is ready. The kubelet may never have seen a standby's
+            // probe pass, so each failure restarts its time.
+            if !leads {
+                passes_from = passes_from.max(progress.flawless_since.unwrap_or(now));
+            }
+            agrees_at = kubelet_agrees_at(probe, self.started_at, passes_from);
+        }
+        ProbeResult::Passed { kubelet_agrees: agrees_at <= now }
     }
 
     /// Waits until there is a new result.
     pub(super) async fn changed(&mut self) {
         // Without a readiness probe, the task ends with a result that is final.
-        if self.result.changed().await.is_err() {
+        if self.progress.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
     }
@@ -54,34 +89,35 @@ impl Drop for RunningProbes {
     }
 }
 
-async fn run(probes: ContainerProbes, result: watch::Sender<ProbeResult>) {
-    // The kubelet counts initial delays from the container's start, which is unknown here but cannot be later than now.
-    let started_at = clock::now();
-
-    let mut kubelet_ends_startup_at = started_at;
-    if let Some(probe) = &probes.startup {
-        let mut prober = Prober::new(probe);
-        while let Err(reason) = prober.next_change().await {
-            result.send_replace(ProbeResult::Failed(reason));
-        }
-        kubelet_ends_startup_at = kubelet_agrees_at(probe, started_at, clock::now());
-    }
-
-    let Some(probe) = &probes.readiness else {
-        result.send_replace(ProbeResult::Passed { kubelet_agrees_at: kubelet_ends_startup_at });
-        return;
+async fn run(probes: ContainerProbes, started_at: Moment, sender: watch::Sender<[Progress; 2]>) {
+    let publish = |position: usize, progress: &Progress| {
+        sender.send_if_modified(|both| std::mem::replace(&mut both[position], progress.clone()) != *progress);
     };
-    let mut prober = Prober::new(probe);
-    loop {
-        let changed = match prober.next_change().await {
-            Ok(()) => {
-                let passes_from = clock::now().max(kubelet_ends_startup_at);
-                ProbeResult::Passed { kubelet_agrees_at: kubelet_agrees_at(probe, started_at, passes_from) }
-            }
-            Err(reason) => ProbeResult::Failed(reason),
-        };
-        result.send_replace(changed);
+
+    let mut startup = probes.startup.as_ref().map(Prober::new);
+    while let Some(prober) = &mut startup
+        && !matches!(prober.progress.result, Some(Ok(_)))
+    {
+        publish(STARTUP, prober.next().await);
     }
+
+    // The kubelet may have missed that success, so the startup probe goes on until it must have seen one.
+    let confirm_startup = async {
+        let Some(mut prober) = startup else { return };
+        let probe = prober.probe;
+        let mut passed = prober.progress.clone();
+        while passed.flawless_since.is_none_or(|since| clock::now() < kubelet_agrees_at(probe, started_at, since)) {
+            passed.flawless_since = prober.next().await.flawless_since;
+            publish(STARTUP, &passed);
+        }
+    };
+    let check_readiness = async {
+        let Some(mut prober) = probes.readiness.as_ref().map(Prober::new) else { return };
+        loop {
+            publish(READINESS, prober.next().await);
+        }
+    };
+    tokio::join!(confirm_startup, check_readiness);
 }
 
 /// Returns the time by which the kubelet has counted enough successes of a probe.
@@ -95,28 +131,37 @@ struct Prober<'a> {
     checker: Checker,
     ticks: Interval,
     thresholds: Thresholds,
+    progress: Progress,
 }
 
 impl<'a> Prober<'a> {
     fn new(probe: &'a Probe) -> Self {
         let mut ticks = interval(probe.period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Self { probe, checker: Checker::new(probe.check.clone()), ticks, thresholds: Thresholds::default() }
+        let checker = Checker::new(probe.check.clone());
+Self { probe, checker, ticks, thresholds: Thresholds::default(), progress: Progress::default() }
     }
 
-    /// Runs the probe until its result changes.
-    async fn next_change(&mut self) -> Result<(), String> {
-        loop {
-            self.ticks.tick().await;
-            let outcome = self.checker.check_within(self.probe.timeout).await;
-            let outcome = outcome.map_err(|failed| failed.failure.to_string());
-            if let Err(reason) = &outcome {
-                debug!(reason, "app check failed");
-            }
-            if self.thresholds.count(outcome.is_ok(), self.probe) {
-                return outcome;
-            }
+    /// Runs the probe once, when that is due.
+    async fn next(&mut self) -> &Progress {
+        self.ticks.tick().await;
+        let outcome = self.checker.check_with_body(self.probe.timeout).await;
+        let outcome = outcome.map_err(|failed| failed.failure.to_string());
+        if let Err(reason) = &outcome {
+            debug!(reason, "app check failed");
         }
+
+        let now = clock::now();
+        if outcome == Ok(Pass::Complete) {
+            self.progress.flawless_since.get_or_insert(now);
+        } else {
+            self.progress.flawless_since = None;
+        }
+
+        if self.thresholds.count(outcome.is_ok(), self.probe) {
+            self.progress.result = Some(outcome.map(|_| now));
+        }
+        &self.progress
     }
 }
 

@@ -70,7 +70,7 @@ impl Detector<'_> {
         }
 
         let kubelet_agrees = match probed {
-            Some(ProbeResult::Passed { kubelet_agrees_at }) => kubelet_agrees_at <= situation.now,
+            Some(ProbeResult::Passed { kubelet_agrees }) => kubelet_agrees,
             Some(ProbeResult::Pending | ProbeResult::Failed(_)) => false,
             // An open port says nothing about a probe whose result has not arrived. A leader is exempt, so that it can
             // hand over in an upgrade that has removed its RBAC permissions.
@@ -119,7 +119,9 @@ impl Detector<'_> {
             self.probes = None;
             return None;
         }
-        Some(self.probes.get_or_insert_with(|| RunningProbes::start(self.ready.probes.clone())).result())
+        
+let probes = self.probes.get_or_insert_with(|| RunningProbes::start(self.ready.probes.clone()));
+Some(probes.result(self.monitor.watch.is_leading(), clock::now()))
     }
 
     fn log(&mut self, presence: Presence, probed: Option<&ProbeResult>, situation: Situation) {

@@ -2,7 +2,6 @@
 //! response.
 
 use std::net::{SocketAddr, ToSocketAddrs as _};
-use std::time::Duration;
 
 use axum::http::header::{HOST, LOCATION};
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
@@ -20,9 +19,17 @@ const MAX_REQUESTS: usize = 10;
 /// The kubelet's limit of a body. An app whose body is not read logs a broken pipe.
 const MAX_BODY_BYTES: usize = 10 * 1024;
 
+/// The way in which a check has passed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pass {
+    Complete,
+    /// The status passes, but the body broke off or stalled, which the kubelet counts as a failure.
+    BrokenBody,
+}
+
 /// Passes if the status is 2xx.
-pub(super) async fn get(url: &Url, limit: Duration, call: &mut BlockingCall) -> Result<(), Failure> {
-    let status = request(url, &HeaderMap::new(), end_of_body(limit), call).await?.status;
+pub(super) async fn get(url: &Url, read_until: Moment, call: &mut BlockingCall) -> Result<(), Failure> {
+    let status = request(url, &HeaderMap::new(), read_until, call).await?.status;
     if status.is_success() { Ok(()) } else { Err(Failure::Status(status)) }
 }
 
@@ -30,21 +37,21 @@ pub(super) async fn get(url: &Url, limit: Duration, call: &mut BlockingCall) -> 
 pub(super) async fn probe(
     first: &Url,
     headers: &HeaderMap,
-    limit: Duration,
+    read_until: Moment,
     call: &mut BlockingCall,
-) -> Result<(), Failure> {
-    let read_until = end_of_body(limit);
+) -> Result<Pass, Failure> {
     let mut url = first.clone();
     let mut headers = headers.clone();
     for _ in 0..MAX_REQUESTS {
         let response = request(&url, &headers, read_until, call).await?;
         let status = response.status;
+        let pass = if response.is_body_broken { Pass::BrokenBody } else { Pass::Complete };
         let Some(location) = location(&response) else {
-            return if status.is_success() || status.is_redirection() { Ok(()) } else { Err(Failure::Status(status)) };
+            return if status.is_success() || status.is_redirection() { Ok(pass) } else { Err(Failure::Status(status)) };
         };
         url = url.join(&location).map_err(|_| Failure::Redirect("its target is no valid URL"))?;
         if url.host() != first.host() {
-            return Ok(());
+            return Ok(pass);
         }
         if !["http", "https"].contains(&url.scheme()) {
             return Err(Failure::Redirect("its target is not HTTP"));
@@ -55,11 +62,6 @@ pub(super) async fn probe(
         }
     }
     Err(Failure::Redirect("it is the tenth in a row"))
-}
-
-/// Returns the time at which a check with this timeout stops reading bodies, so that a slow one cannot fail it.
-fn end_of_body(limit: Duration) -> Moment {
-    clock::now() + limit / 2
 }
 
 /// Returns the target of a redirect that clients follow.

@@ -42,6 +42,8 @@ pub struct Response {
     pub headers: HeaderMap,
     /// The body, which is empty if it was discarded.
     pub body: Vec<u8>,
+    /// True if a discarded body broke off or stalled before its limit.
+    pub is_body_broken: bool,
 }
 
 /// An error in an HTTP exchange.
@@ -84,14 +86,15 @@ pub async fn send(
     let (mut sender, connection) = client.handshake(TokioIo::new(connection)).await?;
     let exchange = async {
         let (head, body) = sender.send_request(request).await?.into_parts();
+        let mut is_body_broken = false;
         let body = match read {
             ReadBody::AtMost(limit) => read_body(Body::new(body), limit).await?,
             ReadBody::Discard { bytes, within } => {
-                discard_body(Body::new(body), bytes, (began + within).since(clock::now())).await;
+                is_body_broken = !discard_body(Body::new(body), bytes, (began + within).since(clock::now())).await;
                 Vec::new()
             }
         };
-        Ok(Response { status: head.status, headers: head.headers, body })
+        Ok(Response { status: head.status, headers: head.headers, body, is_body_broken })
     };
     tokio::pin!(exchange);
     tokio::select! {
@@ -101,12 +104,14 @@ pub async fn send(
     }
 }
 
-async fn discard_body(body: Body, limit: usize, within: Duration) {
+/// Returns true if the body was read to its end or to the limit.
+async fn discard_body(body: Body, limit: usize, within: Duration) -> bool {
     match timeout(within, read_body(body, limit)).await {
-        Ok(Ok(_)) => {}
+        Ok(Ok(_) | Err(ClientError::TooLong(_))) => return true,
         Ok(Err(err)) => debug!(%err, "the rest of a response's body is not read"),
         Err(elapsed) => debug!(%elapsed, "the rest of a response's body is not read"),
     }
+    false
 }
 
 async fn read_body(body: Body, limit: usize) -> Result<Vec<u8>, ClientError> {
