@@ -58,6 +58,7 @@ pub struct Api {
     max_retry_after: Duration,
     /// The `Date` header of the latest response.
     date: Mutex<Option<SystemTime>>,
+    unavailable_at: Mutex<Option<Moment>>,
 }
 
 impl fmt::Debug for Api {
@@ -89,6 +90,7 @@ impl Api {
             server_limit: REQUEST_LIMIT,
             max_retry_after: MAX_RETRY_AFTER,
             date: Mutex::default(),
+            unavailable_at: Mutex::default(),
         })
     }
 
@@ -104,6 +106,12 @@ impl Api {
     /// Returns the server's time in whole seconds, as of its latest response.
     pub fn date(&self) -> Option<SystemTime> {
         *self.date.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the last time at which a watch could not start because the server was unavailable. Other requests do
+    /// not count, because an admission webhook can make them fail in the same way.
+    pub fn unavailable_at(&self) -> Option<Moment> {
+        *self.unavailable_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the namespace of the service account, which is also the pod's.
@@ -329,8 +337,11 @@ impl Objects<'_> {
         let name = format!("watch {uri}");
         let mut request = Request::new(Vec::new());
         *request.uri_mut() = parse(&name, &uri)?;
-        let response = self.api.limited(&name, self.api.send(&name, request)).await?;
-        Ok(Lines { stream: response.into_body().into_data_stream(), rest: Vec::new(), name })
+        let response = self.api.limited(&name, self.api.send(&name, request)).await;
+        if response.as_ref().is_err_and(|failure| !failure.code.is_final()) {
+            *self.api.unavailable_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(clock::now());
+        }
+        Ok(Lines { stream: response?.into_body().into_data_stream(), rest: Vec::new(), name })
     }
 }
 

@@ -26,6 +26,7 @@ impl Describe for Description {
             None => State::Standby,
         };
         let not_campaigning = self.watch.not_campaigning(&leadership, now);
+        let reachability = self.watch.reachability();
         ReplicaInfo {
             identity: self.identity.to_string(),
             role: role.as_str().to_owned(),
@@ -33,10 +34,11 @@ impl Describe for Description {
             zone: self.zone.as_deref().map(str::to_owned),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             uptime_ms: millis(now.since(self.started)),
-            ready: not_campaigning.is_none() && self.watch.is_app_ready(),
+            ready: not_campaigning.is_none() && reachability.unfit.is_none() && self.watch.is_app_ready(),
             revision: self.revision.as_deref().map(str::to_owned),
             not_campaigning,
             app_fault: self.watch.app_fault(),
+            reachability,
         }
     }
 }

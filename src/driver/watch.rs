@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 
 use crate::app_fault::AppFault;
+use crate::backend::redis::replica_info::Reachability;
 use crate::clock::{self, BootTimer, Moment};
 use crate::driver::error::ElectionError;
 use crate::driver::history::{History, Past};
@@ -130,9 +131,18 @@ struct Latest<V: ?Sized> {
     app_fault: Option<Box<AppFault>>,
     /// True if the app could serve at once after a handover to this replica.
     is_app_ready: bool,
+    service: Option<Box<ServiceReport>>,
     /// The source of the longest promise. Before the first, only a recovered lock has one.
     promised_by: Source,
     view: V,
+}
+
+/// The findings about the replica's pod and its Service.
+#[derive(Debug)]
+struct ServiceReport {
+    reachability: Reachability,
+    /// The reason why the app gets no traffic, or got none in its last leadership.
+    fault: Option<AppFault>,
 }
 
 /// The error of the last failed request.
@@ -209,6 +219,7 @@ pub fn channel<V: View + 'static>(view: V) -> (Publisher<V>, Watch) {
             last_error: None,
             app_fault: None,
             is_app_ready: false,
+            service: None,
             promised_by: Source::DeadProcess,
             view,
         }),
@@ -318,7 +329,18 @@ impl Watch {
 
     /// Returns the reason why the app does not serve, if one is known.
     pub(crate) fn app_fault(&self) -> Option<AppFault> {
-        self.shared.latest().app_fault.as_deref().cloned()
+        let latest = self.shared.latest();
+        latest.app_fault.as_deref().or_else(|| latest.service.as_ref()?.fault.as_ref()).cloned()
+    }
+
+    pub(crate) fn reachability(&self) -> Reachability {
+        self.shared.latest().service.as_ref().map(|service| service.reachability.clone()).unwrap_or_default()
+    }
+
+    /// Sets what reports and the list of replicas show about the replica's Service.
+    #[cfg(feature = "program")]
+    pub(crate) fn set_reachability(&self, reachability: Reachability, fault: Option<AppFault>) {
+        self.shared.latest().service = Some(Box::new(ServiceReport { reachability, fault }));
     }
 
     /// Sets the reason that reports show. It has no effect on the election.

@@ -1,84 +1,162 @@
-//! Makes the leader hand over to a ready standby, if its own app is unready or a rollout waits for it.
+//! Makes the leader hand over if its app is unready, its pod is not in the Service, or a rollout waits for it.
 //!
-//! The `machine` decides. This module lists the replicas for it, and resigns as `redleader resign --to` does, so the
-//! election's safety depends on nothing here.
+//! The `machine` decides. This module reads the pod and lists the replicas for it, and resigns as `redleader resign`
+//! does, so the election's safety depends on nothing here.
 
 mod machine;
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 
 use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::backend::redis::node::subscription::listing::{self, Listing};
-use crate::clock;
+use crate::backoff::sleep;
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::program::app_health::AppMonitor;
-use crate::program::app_health::readiness::AppCondition;
+use crate::program::kubernetes::ServiceView;
 use crate::random;
-pub(crate) use machine::Rules;
-use machine::{Handover, Machine, Situation};
-use redleader_core::name::LockName;
+use machine::{Event, Handover, Holder, Machine, Situation};
+pub(crate) use machine::{Rules, Standbys};
+use redleader_core::name::Replica;
 use redleader_core::request::Request;
 
-/// The automatic handovers of a sidecar on Redis nodes.
+/// The longest time between two decisions, unless a request takes longer.
+const TICK: Duration = Duration::from_millis(500);
+
+/// The automatic handovers of one replica.
 pub(crate) struct AutoHandover {
-    pub(crate) lock: LockName,
+    pub(crate) replica: Replica,
     pub(crate) nodes: ElectionNodes,
     pub(crate) monitor: Arc<AppMonitor>,
+    pub(crate) service: Option<ServiceView>,
     pub(crate) watch: Watch,
     pub(crate) requests: Requests,
 }
 
 impl AutoHandover {
-    /// Decides after each detection of the app, until the election ends.
-    pub(crate) async fn run(self, rules: Rules) {
+    /// Decides at each tick, until the election ends.
+    pub(crate) async fn run(mut self, rules: Rules) {
+        let is_listed = rules.standbys != Standbys::Unlisted;
         let mut machine = Machine::new(rules);
-        let mut conditions = self.monitor.conditions();
         let mut has_warned = false;
-        while conditions.changed().await.is_ok() {
-            let app = *conditions.borrow();
-            if !machine.begin_listing(self.situation(app)) {
-                continue;
+        loop {
+            self.next_tick().await;
+            machine.observe(self.situation());
+            self.confirm_exclusion(&mut machine).await;
+
+            let mut handover = None;
+            if machine.begin_listing() {
+                let listing = if is_listed { self.list_or_warn(&mut has_warned).await } else { None };
+                // A listing can take seconds, in which the app may have recovered, or the pod begun to terminate.
+                machine.observe(self.situation());
+                handover = machine.decide(listing.as_ref());
             }
 
-            let listing = match self.list().await {
-                Ok(listing) => listing,
-                Err(reason) => {
-                    if !std::mem::replace(&mut has_warned, true) {
-                        let hint = "`redleader replicas` shows the remedy; until then, use `redleader resign`";
-                        warn!(reason, hint, "cannot list the standbys");
-                    }
-                    continue;
-                }
-            };
-            has_warned = false;
-
-            // A listing can take seconds, in which the app may have recovered, or the pod begun to terminate.
-            let app = *conditions.borrow();
-            let Some(Handover { to, cause }) = machine.decide(self.situation(app), &listing) else { continue };
-            info!(%to, cause = cause.as_str(), "handing over to a ready standby");
+            // This comes first, so that a replica that has become suspect campaigns last when it releases the lock.
+            self.report(&mut machine).await;
+            let Some(Handover { to, cause }) = handover else { continue };
+            match &to {
+                Some(to) => info!(%to, cause = cause.as_str(), "handing over to a ready standby"),
+                None => info!(cause = cause.as_str(), "handing over to any standby"),
+            }
             // An error means that the election has ended, which ends the process.
-            if self.requests.send(Request::Yield { to: Some(to) }).await.is_err() {
+            if self.requests.send(Request::Yield { to }).await.is_err() {
                 return;
             }
         }
     }
 
-    fn situation(&self, app: AppCondition) -> Situation {
-        let elected_at = self.watch.leading().map(|belief| belief.since);
-        Situation { now: clock::now(), elected_at, is_ending: self.monitor.is_ending(), app }
+    /// Waits for the tick, or for a change of the pod: in a rollout, a standby is needed as soon as it is Ready.
+    async fn next_tick(&mut self) {
+        let Some(service) = &mut self.service else { return sleep(TICK).await };
+        tokio::select! {
+            () = sleep(TICK) => {}
+            () = service.changed() => {}
+        }
+    }
+
+    fn situation(&mut self) -> Situation {
+        let (leadership, now) = self.watch.snapshot();
+        let holder = match (leadership.belief(now), leadership.holder(now)) {
+            (Some(belief), _) if leadership.is_leading(now) => Holder::This { elected_at: belief.since },
+            (None, Some(holder)) if holder.owner.identity() != Some(self.replica.identity.as_str()) => {
+                Holder::Other(holder.owner.as_str().to_owned())
+            }
+            _ => Holder::Unknown,
+        };
+        Situation {
+            now,
+            holder,
+            is_draining: leadership.draining,
+            is_ending: self.monitor.is_ending(),
+            app: self.monitor.condition(),
+            has_app_fault: self.monitor.has_fault(),
+            pod: self.service.as_mut().and_then(|service| service.membership(now)),
+            api_unavailable_at: self.service.as_ref().and_then(ServiceView::api_unavailable_at),
+        }
+    }
+
+    /// Reads the pod of a leader that seems unreachable, if that is due.
+    async fn confirm_exclusion(&mut self, machine: &mut Machine) {
+        let Some(service) = &mut self.service else { return };
+        if !machine.needs_confirmation() {
+            return;
+        }
+
+        let result = service.confirm().await.map_err(|failure| failure.to_string());
+        machine.observe(self.situation());
+        machine.handle_confirmation(result);
+    }
+
+    /// Passes the machine's findings to the log, the list of replicas and the election.
+    async fn report(&self, machine: &mut Machine) {
+        machine.take_events().into_iter().for_each(log);
+        if self.service.is_none() {
+            return;
+        }
+
+        let reachability = machine.reachability();
+        let campaigns_last = reachability.campaigns_last();
+        let has_changed = campaigns_last != self.watch.reachability().campaigns_last();
+        self.watch.set_reachability(reachability, machine.fault());
+        if has_changed {
+            self.monitor.campaign_last(campaigns_last).await;
+        }
+    }
+
+    /// Lists the replicas, and warns of the first of consecutive failures.
+    async fn list_or_warn(&self, has_warned: &mut bool) -> Option<Listing> {
+        let result = self.list().await;
+        let hint = "`redleader replicas` shows the remedy; until then, use `redleader resign`";
+        match &result {
+            Err(reason) if *has_warned => debug!(reason, "cannot list the standbys"),
+            Err(reason) => warn!(reason, hint, "cannot list the standbys"),
+            Ok(_) => {}
+        }
+        *has_warned = result.is_err();
+        result.ok()
     }
 
     /// Lists the replicas. Fails if no Redis node could be asked.
     async fn list(&self) -> Result<Listing, String> {
         let number = random::number().map_err(|err| err.to_string())?;
         let nodes = self.nodes.reachable(&self.watch.leadership());
-        let listing = listing::list(&self.lock, &nodes, number).await;
+        let listing = listing::list(&self.replica.lock, &nodes, number).await;
         match listing.failures.first() {
             Some((node, failure)) if listing.failures.len() == nodes.len() => Err(format!("{node}: {}", failure.text)),
             Some(_) | None => Ok(listing),
         }
+    }
+}
+
+fn log(event: Event) {
+    match event {
+        Event::Unreachable(fault) => warn!(reason = fault.cause, hint = fault.advice, "leader not in the Service"),
+        Event::Reachable => info!("leader in the Service"),
+        Event::Unconfirmed { reason } => warn!(reason, "cannot read the pod: keeping the lock"),
+        Event::RevisionSkipped { revision, reason } => warn!(revision, reason, "rollouts skip a revision"),
     }
 }

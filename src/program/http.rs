@@ -38,8 +38,8 @@ mod connection;
 
 pub use control::{ControlAddress, control};
 pub use endpoints::Endpoints;
-pub use faults::{Faults, HasCommand, ReplicaFault};
 pub(crate) use faults::faults_of_replicas;
+pub use faults::{Faults, HasCommand, ReplicaFault};
 pub use files::{MAX_CONNECTIONS, WANTED_FILES, raise_open_files, spare_files};
 pub use listener::{BindError, Listener, bind_control, bind_everywhere, bind_for_proxy, bind_tcp};
 pub use report::{Report, Reporter};

@@ -1,10 +1,12 @@
 //! Publishes leadership to Kubernetes as a pod label, a pod condition, a mirror Lease and Events, and clears the stale
 //! state of a previous leader.
 //!
-//! Publishing never affects the election. The publishers read a watch channel and run on the HTTP thread, so a slow,
-//! unavailable or hostile API server cannot cost a replica its leadership. Each publisher sends only the latest state,
-//! applies a timeout to each request, and retries indefinitely. A confirmed state is not sent again, so in steady state
-//! the only load on the API server is one watch on the replica's own pod.
+//! The publishers read a watch channel and run on the HTTP thread, so a slow or unavailable API server delays no extend.
+//! Each publisher sends only the latest state, applies a timeout to each request, and retries indefinitely. A confirmed
+//! state is not sent again, so in steady state the only load on the API server is one watch on the replica's own pod.
+//!
+//! That pod's state can end a leadership: app detection reads its containers, and `auto_handover` whether it is in its
+//! Service.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +26,12 @@ mod settings;
 mod routing;
 mod containers;
 mod pod;
+mod watched_pod;
 mod own_pod;
+mod selector;
+mod membership;
+mod rejection;
+mod service;
 mod snapshot;
 mod publisher;
 mod label;
@@ -39,9 +46,12 @@ mod first_label;
 pub mod rbac;
 
 pub use containers::AppContainer;
-pub use first_label::{FirstLabel, Selector};
+pub use first_label::FirstLabel;
+pub(crate) use membership::{Exclusion, Membership};
 pub use own_pod::OwnPod;
 pub use routing::Routing;
+pub use selector::Selector;
+pub(crate) use service::ServiceView;
 pub use settings::{PodName, Settings};
 pub(crate) use workload::{NotRolledOut, Obstacle};
 pub use workload::{Workload, WorkloadKind};
@@ -50,10 +60,11 @@ use condition::Condition;
 use deletion_cost::DeletionCost;
 use label::Label;
 use lease_mirror::LeaseMirror;
-use pod::Pod;
 use predecessor::Predecessor;
 use publisher::{PublisherContext, keep_published};
+use rejection::Rejection;
 use snapshot::Snapshot;
+use watched_pod::WatchedPod;
 
 /// The running publishers.
 #[derive(Debug)]
@@ -63,6 +74,7 @@ pub struct Publishing {
     /// Background tasks that run until shutdown.
     others: JoinSet<()>,
     own_pod: OwnPod,
+    service: Option<ServiceView>,
 }
 
 /// The timeout for publishing the final state after the lock is released. It delays only this process's exit, not the
@@ -84,19 +96,26 @@ impl Publishing {
     ) -> Result<Self, ConnectError> {
         let api = Arc::new(Api::connect(&settings.cluster)?);
         let (sender, snapshots) = watch::channel(Snapshot::default());
-        let (pods, own_pod) = watch::channel(None::<Pod>);
+        let pod = Arc::new(WatchedPod::new(Arc::clone(&api), settings.pod.clone()));
+        let own_pod = pod.subscribe();
         let routing = settings.label.then(Routing::unknown);
         let context = PublisherContext { api: Arc::clone(&api), pod: settings.pod.clone(), snapshots, own_pod };
+
+        let label_rejection = Rejection::default();
+        let condition = Condition::default();
+        let service = settings.service_selector.clone().map(|selector| {
+            ServiceView::new(selector, Arc::clone(&pod), label_rejection.clone(), condition.rejection.clone())
+        });
+
         let mut publishers = JoinSet::new();
         let timer = BootTimer::new().map_err(|err| ConnectError::Timer(err.into()))?;
         publishers.spawn(snapshot::follow(watch, timer, replica.identity.clone(), has_proxy, sender));
         let metrics_of = |target| metrics.publisher(target);
         if let Some(routing) = &routing {
-            let label = Label { routing: routing.clone() };
+            let label = Label { routing: routing.clone(), rejection: label_rejection };
             publishers.spawn(keep_published(label, context.clone(), metrics_of(Target::Label)));
         }
         if settings.condition {
-            let condition = Condition::default();
             publishers.spawn(keep_published(condition, context.clone(), metrics_of(Target::Condition)));
         }
         if settings.deletion_cost {
@@ -114,13 +133,17 @@ impl Publishing {
         if settings.events {
             publishers.spawn(event::publish(replica.clone(), context.clone(), metrics_of(Target::Event)));
         }
+
         let mut others = JoinSet::new();
-        let watches_pod = settings.label || settings.condition || settings.deletion_cost;
-        if watches_pod {
-            others.spawn(pod::watch(Arc::clone(&api), settings.pod.clone(), pods));
+        let publishes_on_pod = settings.label || settings.condition || settings.deletion_cost;
+        if publishes_on_pod || service.is_some() {
+            others.spawn(pod.watch());
         }
         others.spawn(rbac::report(api, settings.clone()));
-        Ok(Self { publishers, others, own_pod: OwnPod { latest: watches_pod.then_some(context.own_pod), routing } })
+
+        // The selector alone does not change how the app is detected.
+        let own_pod = OwnPod { latest: publishes_on_pod.then_some(context.own_pod), routing, port: None };
+        Ok(Self { publishers, others, own_pod, service })
     }
 
     /// Returns the state for `/routez`, or `None` if no label is published.
@@ -131,8 +154,13 @@ impl Publishing {
 
     /// Returns a view of the replica's pod, for app detection.
     #[must_use]
-    pub fn own_pod(&self) -> OwnPod {
-        self.own_pod.clone()
+    pub fn own_pod(&self, listen_port: Option<u16>) -> OwnPod {
+        OwnPod { port: listen_port, ..self.own_pod.clone() }
+    }
+
+    /// Returns a view of the pod's place in its Service, or `None` without `--kube-service-selector`.
+    pub(crate) fn service(&self) -> Option<ServiceView> {
+        self.service.clone()
     }
 
     /// Waits up to [`FINAL_PUBLISH_LIMIT`] for the final state to be published. Call this after the election has ended

@@ -3,6 +3,7 @@
 use std::fmt::{self, Debug, Display};
 
 use crate::app_fault::{AppFault, as_field};
+use redleader_core::leadership::State;
 
 /// The state of one replica, as `redleader replicas` lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +30,29 @@ pub struct ReplicaInfo {
     pub ready: bool,
     /// The revision of the replica's workload, if it has one.
     pub revision: Option<String>,
+    /// The reasons why the replica may get no traffic as the leader.
+    #[cfg_attr(feature = "program", serde(flatten))]
+    pub reachability: Reachability,
+}
+
+/// The findings of `--kube-service-selector`. A replica without that flag has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "program", derive(serde::Serialize), serde(rename_all = "camelCase"))]
+pub struct Reachability {
+    /// The reason why this standby's pod would not be in the Service after an election, if any.
+    pub unfit: Option<String>,
+    /// The time since the replica gave up the lock as an unreachable leader, while it is suspect.
+    pub suspect_for_ms: Option<u64>,
+    /// True if no rollout may hand over to this replica's revision.
+    pub blocks_rollout: bool,
+}
+
+impl Reachability {
+    /// Returns true if the replica is unfit or suspect.
+    #[must_use]
+    pub const fn campaigns_last(&self) -> bool {
+        self.unfit.is_some() || self.suspect_for_ms.is_some()
+    }
 }
 
 /// The number of fields that a fault has in a line: its text, and those of [`AppFault::to_fields`].
@@ -70,7 +94,18 @@ impl ReplicaInfo {
             app_fault: parse_fault(&Vec::from_iter(fields.by_ref().take(FAULT_FIELDS))),
             ready: fields.next() == Some("true"),
             revision: fields.next().and_then(optional),
+            reachability: Reachability {
+                unfit: fields.next().and_then(optional),
+                suspect_for_ms: fields.next().and_then(|field| field.parse().ok()),
+                blocks_rollout: fields.next() == Some("true"),
+            },
         })
+    }
+
+    /// Returns true for a standby that campaigns and is not unfit. Its app may not be ready.
+    #[must_use]
+    pub fn can_take_over(&self) -> bool {
+        self.role == State::Standby.as_str() && self.not_campaigning.is_none() && self.reachability.unfit.is_none()
     }
 
     /// Returns the number of priorities above this replica's. An unknown priority is the lowest.
@@ -95,8 +130,7 @@ fn parse_fault(fields: &[&str]) -> Option<AppFault> {
 /// Formats one line of tab-separated fields.
 impl Display for ReplicaInfo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { identity, role, priority, zone, version, uptime_ms, not_campaigning, app_fault, ready, revision } =
-            self;
+        let Self { identity, role, priority, zone, version, uptime_ms, not_campaigning, app_fault, .. } = self;
         let zone = zone.as_deref().unwrap_or_default();
         let reason = as_field(not_campaigning.as_deref().unwrap_or_default());
         write!(f, "{identity}\t{role}\t{priority}\t{zone}\t{version}\t{uptime_ms}\t{reason}")?;
@@ -109,7 +143,12 @@ impl Display for ReplicaInfo {
             f.write_str(&"\t".repeat(FAULT_FIELDS))?;
         }
 
-        write!(f, "\t{ready}\t{}", revision.as_deref().unwrap_or_default())
+        write!(f, "\t{}\t{}", self.ready, self.revision.as_deref().unwrap_or_default())?;
+
+        let Reachability { unfit, suspect_for_ms, blocks_rollout } = &self.reachability;
+        let unfit = as_field(unfit.as_deref().unwrap_or_default());
+        let suspect_for_ms = suspect_for_ms.map(|ms| ms.to_string()).unwrap_or_default();
+        write!(f, "\t{unfit}\t{suspect_for_ms}\t{blocks_rollout}")
     }
 }
 
@@ -135,6 +174,18 @@ mod tests {
             let replica = ReplicaInfo { app_fault, ready: true, revision: Some("7d9".to_owned()), ..old };
             assert_eq!(ReplicaInfo::parse(&format!("{replica}\tlater")), Some(replica));
         }
+    }
+
+    #[test]
+    fn reachability_follows_the_row_of_0_8_0() {
+        let row = format!("{OLD_ROW}\t\t\t\t\t\ttrue\t7d9");
+        let old = ReplicaInfo::parse(&row).unwrap();
+        assert_eq!(old.reachability, Reachability::default());
+
+        let reachability = Reachability { unfit: Some("gone".into()), suspect_for_ms: Some(0), blocks_rollout: true };
+        let replica = ReplicaInfo { reachability, ..old };
+        assert_eq!(replica.to_string(), format!("{row}\tgone\t0\ttrue"));
+        assert_eq!(ReplicaInfo::parse(&replica.to_string()), Some(replica));
     }
 
     #[test]

@@ -139,7 +139,7 @@ impl<'a> Prober<'a> {
         let mut ticks = interval(probe.period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let checker = Checker::new(probe.check.clone());
-Self { probe, checker, ticks, thresholds: Thresholds::default(), progress: Progress::default() }
+        Self { probe, checker, ticks, thresholds: Thresholds::default(), progress: Progress::default() }
     }
 
     /// Runs the probe once, when that is due.

@@ -9,7 +9,7 @@ use super::container_probes::{ProbeResult, RunningProbes};
 use super::machine::{Observation, Situation};
 use super::monitor::AppMonitor;
 use super::presence::Presence;
-use super::readiness::AppReadiness;
+use super::readiness::{AppReadiness, Finding};
 use super::settings::AppReady;
 use crate::backoff::sleep;
 use crate::clock::{self, Moment};
@@ -77,14 +77,16 @@ impl Detector<'_> {
             None => !awaits_status || situation.token.is_some(),
         };
         let is_healthy = self.monitor.watch.leadership().app_healthy == Some(true);
+        // A leader is exempt, so that a rollout can repair its pod.
+        let is_blocked = situation.is_ending || situation.token.is_none() && pod.has_unready_sidecar();
         let readiness = if matches!(presence, Presence::Unready | Presence::ProbeFailed) {
             AppReadiness::ProbeFailed
-        } else if presence == Presence::Present && kubelet_agrees && is_healthy && !situation.is_ending {
+        } else if presence == Presence::Present && kubelet_agrees && is_healthy && !is_blocked {
             AppReadiness::Ready
         } else {
             AppReadiness::Unconfirmed
         };
-        self.monitor.set_readiness(readiness, situation.now);
+        self.monitor.set_readiness(readiness, finding(presence, probed.as_ref()), situation.now);
     }
 
     /// Returns the presence according to the open ports and the pod's status.
@@ -119,9 +121,9 @@ impl Detector<'_> {
             self.probes = None;
             return None;
         }
-        
-let probes = self.probes.get_or_insert_with(|| RunningProbes::start(self.ready.probes.clone()));
-Some(probes.result(self.monitor.watch.is_leading(), clock::now()))
+
+        let probes = self.probes.get_or_insert_with(|| RunningProbes::start(self.ready.probes.clone()));
+        Some(probes.result(self.monitor.watch.is_leading(), clock::now()))
     }
 
     fn log(&mut self, presence: Presence, probed: Option<&ProbeResult>, situation: Situation) {
@@ -145,6 +147,18 @@ Some(probes.result(self.monitor.watch.is_leading(), clock::now()))
         tokio::select! {
             () = interval => {}
             () = probes.changed() => {}
+        }
+    }
+}
+
+const fn finding(presence: Presence, probed: Option<&ProbeResult>) -> Finding {
+    match (presence, probed) {
+        (_, Some(ProbeResult::Pending)) => Finding::Pending,
+        (_, Some(ProbeResult::Passed { kubelet_agrees: false })) => Finding::AwaitsKubelet,
+        (Presence::Present, _) => Finding::Working,
+        (Presence::Unknown, _) => Finding::Unknown,
+        (Presence::Absent | Presence::Incomplete | Presence::Closed | Presence::Unready | Presence::ProbeFailed, _) => {
+            Finding::Failing
         }
     }
 }

@@ -47,7 +47,11 @@ pub(super) async fn probe(
         let status = response.status;
         let pass = if response.is_body_broken { Pass::BrokenBody } else { Pass::Complete };
         let Some(location) = location(&response) else {
-            return if status.is_success() || status.is_redirection() { Ok(pass) } else { Err(Failure::Status(status)) };
+            return if status.is_success() || status.is_redirection() {
+                Ok(pass)
+            } else {
+                Err(Failure::Status(status))
+            };
         };
         url = url.join(&location).map_err(|_| Failure::Redirect("its target is no valid URL"))?;
         if url.host() != first.host() {

@@ -130,6 +130,7 @@ impl Machine {
             Observation::Nothing => {}
             Observation::Health(result) => actions = self.campaign.handle_health(result),
             Observation::Presence(presence) => actions = self.campaign.handle_presence(presence, situation),
+            Observation::CampaignsLast(is_last) => actions.extend(self.campaign.handle_order(is_last)),
             Observation::Started => self.handle_start(now),
             Observation::StartupPassed => self.handle_startup_passed(),
             Observation::Serving => actions.extend(self.handle_serving(now).map(Action::Log)),

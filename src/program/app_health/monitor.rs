@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::machine::{Action, Event, Machine, Observation, Situation};
-use super::readiness::{AppCondition, AppReadiness};
+use super::readiness::{AppCondition, AppReadiness, Finding};
 use super::settings::{AppReady, CHECK_OF_COMMAND, WatchedApp};
 use crate::clock::{self, Moment, millis};
 use crate::driver::requests::Requests;
@@ -30,7 +30,7 @@ pub struct AppMonitor {
     machine: Mutex<Machine>,
     has_command: bool,
     failed: Mutex<Option<FailedApp>>,
-    condition: watch::Sender<AppCondition>,
+    condition: Mutex<AppCondition>,
     /// The leadership in which CMD is running.
     pub(super) command: watch::Sender<Option<Token>>,
     pub(super) gate: Option<Arc<GateSwitch>>,
@@ -55,7 +55,7 @@ impl AppMonitor {
             machine,
             has_command: app.has_command,
             failed: Mutex::default(),
-            condition: watch::Sender::default(),
+            condition: Mutex::default(),
             command: watch::Sender::new(None),
             gate,
             watch,
@@ -101,19 +101,25 @@ impl AppMonitor {
         &self.pod
     }
 
-    /// Returns a receiver that is notified after every detection, even if the result is the same.
-    pub(crate) fn conditions(&self) -> watch::Receiver<AppCondition> {
-        self.condition.subscribe()
+    /// Returns the result of the latest detection.
+    pub(crate) fn condition(&self) -> AppCondition {
+        *self.condition.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Publishes the result of a detection, in this process and in the list of replicas.
-    pub(super) fn set_readiness(&self, readiness: AppReadiness, now: Moment) {
+    pub(super) fn set_readiness(&self, readiness: AppReadiness, finding: Finding, now: Moment) {
         self.watch.set_app_ready(readiness == AppReadiness::Ready);
-        self.condition.send_modify(|condition| {
-            if condition.readiness != readiness {
-                *condition = AppCondition { readiness, since: now };
-            }
-        });
+        self.condition.lock().unwrap_or_else(PoisonError::into_inner).update(readiness, finding, now);
+    }
+
+    /// Returns true if a check or a proxied port shows that the app does not serve.
+    pub(crate) fn has_fault(&self) -> bool {
+        self.machine().explanation(clock::now()).is_some()
+    }
+
+    /// Sets whether this replica campaigns last even if its app works.
+    pub(crate) async fn campaign_last(&self, is_last: bool) {
+        self.observe(Observation::CampaignsLast(is_last)).await;
     }
 
     /// Returns true if the replica is draining, or its pod is terminating.

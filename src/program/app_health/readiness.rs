@@ -14,9 +14,46 @@ pub(crate) enum AppReadiness {
     Unconfirmed,
 }
 
-/// The app's readiness, and the time of its last change.
+/// The meaning of one detection for an app's outage.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Finding {
+    /// The app is present.
+    Working,
+    /// A container or a port is missing, or a probe has failed.
+    Failing,
+    /// The probes pass, but the kubelet may not have seen that yet.
+    AwaitsKubelet,
+    /// A probe has no result yet.
+    Pending,
+    /// Nothing shows whether the app runs.
+    #[default]
+    Unknown,
+}
+
+/// The state of the app after its latest detection.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct AppCondition {
     pub(crate) readiness: AppReadiness,
+    /// The last change of `readiness`.
     pub(crate) since: Moment,
+    pub(crate) finding: Finding,
+    /// The first failure since the app last worked.
+    pub(crate) failing_since: Option<Moment>,
+}
+
+impl AppCondition {
+    pub(crate) fn update(&mut self, readiness: AppReadiness, finding: Finding, now: Moment) {
+        if self.readiness != readiness {
+            self.readiness = readiness;
+            self.since = now;
+        }
+
+        self.finding = finding;
+        match finding {
+            Finding::Working | Finding::AwaitsKubelet => self.failing_since = None,
+            Finding::Failing => self.failing_since = self.failing_since.or(Some(now)),
+            // An app in a crash loop passes through these at each start.
+            Finding::Pending | Finding::Unknown => {}
+        }
+    }
 }

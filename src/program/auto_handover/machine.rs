@@ -1,13 +1,30 @@
 //! The state machine that decides when the leader hands over, and to which standby. It does no IO and reads no clock.
 
+mod input;
+mod output;
+mod outage;
+mod term;
+mod suspicion;
+mod skipped_revisions;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
 use std::time::Duration;
 
+use crate::app_fault::AppFault;
 use crate::backend::redis::node::subscription::listing::Listing;
-use crate::backend::redis::replica_info::ReplicaInfo;
-use crate::clock::Moment;
-use crate::program::app_health::readiness::{AppCondition, AppReadiness};
-use redleader_core::leadership::State;
+use crate::backend::redis::replica_info::{Reachability, ReplicaInfo};
+use crate::clock::{Moment, millis};
+use crate::program::app_health::readiness::{AppReadiness, Finding};
+use crate::program::kubernetes::Exclusion;
+pub(crate) use input::{Holder, Rules, Situation, Standbys};
+use outage::{Confirmation, Outage};
+pub(super) use output::{Cause, Event, Handover};
 use redleader_core::name::Identity;
+use skipped_revisions::SkippedRevisions;
+use suspicion::Suspicion;
+use term::Term;
 
 /// The time for which a leader serves before it hands over to another revision. Revisions have no order, so this is
 /// also the time that Kubernetes gets to remove the old pod before a single new one would hand the lock back.
@@ -17,224 +34,287 @@ const LIST_EVERY: Duration = Duration::from_secs(3);
 /// The number of incomplete listings in a row that justify a handover for a rollout. The silent process may be a ready
 /// standby of this revision that was slow once, but also a dead subscriber that never answers.
 const INCOMPLETE_LISTINGS: u32 = 3;
+/// The wait of an unreachable leader. It outlasts one failed probe with the kubelet's default period.
+const UNREACHABLE_WAIT: Duration = Duration::from_secs(15);
+/// The least time that a new leader's pod gets to become Ready.
+const MIN_READY_WAIT: Duration = Duration::from_secs(30);
+/// The factor by which a suspect leader waits longer, so that a fault of all pods moves the lock rarely.
+const SUSPECT_FACTOR: u32 = 10;
 
-/// The settings that the decision depends on.
-#[derive(Clone, Debug)]
-pub(crate) struct Rules {
-    /// This replica's revision. Without one, it never hands over for a rollout.
-    pub(crate) revision: Option<String>,
-    /// The time after an election in which a failed probe causes no handover. An app can warm up in it, and load that
-    /// makes each leader unready moves the lock no more often.
-    pub(crate) app_grace: Duration,
-    /// The time for which a failed probe is tolerated.
-    pub(crate) tolerance: Duration,
-}
-
-/// The replica's state at one time.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Situation {
-    pub(super) now: Moment,
-    /// The start of this replica's leadership, unless that has begun to end.
-    pub(super) elected_at: Option<Moment>,
-    /// True if the replica is draining, or its pod is terminating.
-    pub(super) is_ending: bool,
-    pub(super) app: AppCondition,
-}
-
-/// The reason for a handover.
+/// The experience of this process with its Service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
-    AppUnready,
-    Rollout,
+enum Record {
+    Untried,
+    /// It has given up the lock without ever having been in the Service, so its revision may be at fault.
+    NeverEntered,
+    Entered,
 }
 
-impl Cause {
-    pub(super) const fn as_str(self) -> &'static str {
-        match self {
-            Self::AppUnready => "app-unready",
-            Self::Rollout => "rollout",
-        }
-    }
-}
-
-/// The decision to hand over.
+/// A handover after which no holder has been seen yet.
 #[derive(Debug)]
-pub(super) struct Handover {
-    pub(super) to: Identity,
-    pub(super) cause: Cause,
+struct Unfinished {
+    cause: Cause,
+    /// The successor's revision.
+    revision: Option<String>,
 }
 
 #[derive(Debug)]
 pub(super) struct Machine {
     rules: Rules,
+    situation: Situation,
+    term: Option<Term>,
     next_listing: Moment,
     /// The number of consecutive listings that called for a handover in a rollout, but lacked an answer.
     incomplete_listings: u32,
+    unfinished: Option<Unfinished>,
+    /// The number of times in a row that the lock has come straight back to this unreachable replica.
+    returns: u32,
+    suspicion: Option<Suspicion>,
+    record: Record,
+    skipped: SkippedRevisions,
+    events: Vec<Event>,
 }
 
 impl Machine {
     pub(super) fn new(rules: Rules) -> Self {
-        Self { rules, next_listing: Moment::default(), incomplete_listings: 0 }
+        Self {
+            rules,
+            situation: Situation::default(),
+            term: None,
+            next_listing: Moment::default(),
+            incomplete_listings: 0,
+            unfinished: None,
+            returns: 0,
+            suspicion: None,
+            record: Record::Untried,
+            skipped: SkippedRevisions::default(),
+            events: Vec::new(),
+        }
+    }
+
+    /// Advances to the situation that all other methods refer to.
+    pub(super) fn observe(&mut self, situation: Situation) {
+        self.situation = situation;
+        self.follow_holder();
+
+        if self.situation.is_in_service() {
+            self.record = Record::Entered;
+            self.returns = 0;
+            if self.outage().is_some_and(|outage| outage.confirmation != Confirmation::Awaited) {
+                self.events.push(Event::Reachable);
+            }
+        }
+
+        self.suspicion.take_if(|suspicion| suspicion.ends(&self.situation, self.rules.app_grace));
+        if let Some(term) = &mut self.term {
+            term.observe(&self.situation);
+        }
+    }
+
+    fn follow_holder(&mut self) {
+        match self.situation.holder {
+            Holder::This { elected_at } if self.term.as_ref().is_some_and(|term| term.elected_at == elected_at) => {}
+            Holder::This { elected_at } => {
+                self.term = Some(Term::new(elected_at));
+                self.note_return();
+            }
+            Holder::Other(_) => {
+                self.term = None;
+                self.unfinished = None;
+                self.returns = 0;
+            }
+            Holder::Unknown => self.term = None,
+        }
+    }
+
+    /// Delays the repetition of a handover that no other replica has completed.
+    fn note_return(&mut self) {
+        match self.unfinished.take() {
+            Some(Unfinished { cause: Cause::Unreachable, .. }) => self.returns = self.returns.saturating_add(1),
+            Some(Unfinished { cause: Cause::Rollout | Cause::AppBroken, revision: Some(revision) }) => {
+                self.events.push(self.skipped.pause(revision, self.situation.now));
+            }
+            Some(_) | None => {}
+        }
+    }
+
+    /// Returns true if the caller should read the pod now, observe it, and call [`Machine::handle_confirmation`].
+    pub(super) fn needs_confirmation(&self) -> bool {
+        self.outage().is_some_and(Outage::needs_confirmation)
+    }
+
+    pub(super) fn handle_confirmation(&mut self, result: Result<(), String>) {
+        let Some(outage) = self.term.as_mut().and_then(|term| term.outage.as_mut()) else { return };
+        match result {
+            Ok(()) => {
+                if !outage.is_confirmed()
+                    && let Some(fault) = self.situation.fault()
+                {
+                    self.events.push(Event::Unreachable(fault));
+                }
+                outage.confirm();
+            }
+            Err(reason) => {
+                if outage.confirmation != Confirmation::Failed {
+                    self.events.push(Event::Unconfirmed { reason });
+                }
+                outage.restart();
+            }
+        }
     }
 
     /// Returns true if the caller should list the replicas now, and pass them to [`Machine::decide`].
-    pub(super) fn begin_listing(&mut self, situation: Situation) -> bool {
-        if situation.now < self.next_listing || self.possible_cause(situation).is_none() {
+    pub(super) fn begin_listing(&mut self) -> bool {
+        if self.situation.now < self.next_listing || self.possible_cause().is_none() {
             return false;
         }
-        self.next_listing = situation.now + LIST_EVERY;
+        self.next_listing = self.situation.now + LIST_EVERY;
         true
     }
 
-    /// Returns the handover that is due after this listing, if any.
-    pub(super) fn decide(&mut self, situation: Situation, listing: &Listing) -> Option<Handover> {
+    /// Returns the handover that is due, if any. There is no listing on a Lease, or if it has failed.
+    pub(super) fn decide(&mut self, listing: Option<&Listing>) -> Option<Handover> {
         let in_a_row = std::mem::take(&mut self.incomplete_listings) + 1;
-        let handover = self.choose(situation, &listing.replicas)?;
-        if handover.cause == Cause::Rollout && listing.unanswered > 0 && in_a_row < INCOMPLETE_LISTINGS {
+        let cause = self.possible_cause()?;
+        let successor = match listing {
+            Some(listing) => {
+                self.events.extend(self.skipped.update(&listing.replicas));
+                Some(self.choose(cause, &listing.replicas)?)
+            }
+            // Only a leader that gets no traffic has nothing to lose from an unknown successor.
+            None if cause == Cause::Unreachable => None,
+            None => return None,
+        };
+
+        let is_incomplete = listing.is_some_and(|listing| listing.unanswered > 0);
+        if cause == Cause::Rollout && is_incomplete && in_a_row < INCOMPLETE_LISTINGS {
             self.incomplete_listings = in_a_row;
             return None;
         }
-        Some(handover)
-    }
 
-    /// Returns the handover that would be due if these were all replicas.
-    fn choose(&self, situation: Situation, replicas: &[ReplicaInfo]) -> Option<Handover> {
-        let cause = self.possible_cause(situation)?;
-        let mut standbys: Vec<&ReplicaInfo> =
-            replicas.iter().filter(|replica| replica.ready && replica.role == State::Standby.as_str()).collect();
-
-        if cause == Cause::Rollout {
-            // Kubernetes removes the old standbys first, so a revision that still has one is not being replaced.
-            if standbys.iter().any(|standby| standby.revision == self.rules.revision) {
+        if cause == Cause::Unreachable {
+            let is_promising = successor.is_some_and(|standby| standby.reachability.suspect_for_ms.is_none());
+            if self.suspicion.is_some() && !is_promising && !self.has_waited(SUSPECT_FACTOR) {
                 return None;
             }
-            standbys.retain(|standby| standby.revision.is_some());
+            self.become_suspect();
         }
 
-        standbys.sort_by_key(|standby| standby.rank());
-        // Any client of a Redis node can publish a row, so its identity may be invalid.
-        let to = standbys.iter().find_map(|standby| Identity::parse(&standby.identity).ok())?;
-        Some(Handover { to, cause })
+        self.unfinished = Some(Unfinished { cause, revision: successor.and_then(|standby| standby.revision.clone()) });
+        Some(Handover { to: successor.and_then(identity), cause })
     }
 
     /// Returns the cause for which this replica would hand over now, if a suitable standby were ready.
-    fn possible_cause(&self, Situation { now, elected_at, is_ending, app }: Situation) -> Option<Cause> {
+    fn possible_cause(&self) -> Option<Cause> {
+        let term = self.term.as_ref()?;
+        if self.has_waited(1) && !self.situation.is_waiting_for_app() {
+            return Some(Cause::Unreachable);
+        }
+
         // An app that shuts down often turns unready first and may still be working, so its replica keeps the lock.
-        if is_ending {
+        let Situation { now, is_ending, app, .. } = self.situation;
+        if is_ending || self.rules.standbys != Standbys::WithReadiness {
             return None;
         }
 
-        let led_for = now.since(elected_at?);
-        let unchanged_for = now.since(app.since);
-        match app.readiness {
-            AppReadiness::ProbeFailed => {
-                let is_due = led_for >= self.rules.app_grace && unchanged_for >= self.rules.tolerance;
-                is_due.then_some(Cause::AppUnready)
-            }
-            AppReadiness::Ready => {
-                let has_served = led_for.min(unchanged_for) >= SERVES_BEFORE_ROLLOUT;
-                (has_served && self.rules.revision.is_some()).then_some(Cause::Rollout)
-            }
-            AppReadiness::Unconfirmed => None,
+        let led_for = now.since(term.elected_at);
+        let keeps_failing = app.readiness == AppReadiness::ProbeFailed && now.since(app.since) >= self.rules.tolerance;
+        if keeps_failing && led_for >= self.rules.app_grace {
+            return Some(Cause::AppUnready);
         }
+
+        // The remaining causes compare revisions.
+        self.rules.revision.as_ref()?;
+        let was_failing = app.failing_since.is_some_and(|since| since <= term.elected_at);
+        if was_failing && app.finding == Finding::Failing && led_for >= self.rules.tolerance {
+            return Some(Cause::AppBroken);
+        }
+
+        (term.is_serving(&self.situation) && term.served >= SERVES_BEFORE_ROLLOUT).then_some(Cause::Rollout)
+    }
+
+    /// Returns the best successor among these replicas, if any is suitable.
+    fn choose<'a>(&self, cause: Cause, replicas: &'a [ReplicaInfo]) -> Option<&'a ReplicaInfo> {
+        let is_ready = |replica: &ReplicaInfo| replica.ready || self.rules.standbys == Standbys::WithoutReadiness;
+        let mut standbys = Vec::from_iter(replicas.iter().filter(|it| it.can_take_over() && is_ready(it)));
+        let has_own_revision = |standby: &ReplicaInfo| standby.revision == self.rules.revision;
+
+        // Kubernetes removes the old standbys first, so a revision that still has one is not being replaced.
+        if cause == Cause::Rollout && standbys.iter().any(|standby| has_own_revision(standby)) {
+            return None;
+        }
+        if matches!(cause, Cause::Rollout | Cause::AppBroken) {
+            let is_usable = |revision: &str| !self.skipped.contains(revision, self.situation.now);
+            standbys.retain(|standby| !has_own_revision(standby) && standby.revision.as_deref().is_some_and(is_usable));
+        }
+
+        // Taking the oldest suspect first gives each its turn.
+        let doubts_revision = cause == Cause::Unreachable && self.record != Record::Entered;
+        standbys.sort_by_key(|standby| {
+            let suspicion = standby.reachability.suspect_for_ms.map(Reverse);
+            (suspicion, doubts_revision && has_own_revision(standby), standby.rank())
+        });
+        standbys.into_iter().find(|standby| identity(standby).is_some())
+    }
+
+    fn outage(&self) -> Option<&Outage> {
+        self.term.as_ref()?.outage.as_ref()
+    }
+
+    /// Returns true if the leader's pod matches the selector, and has yet to become Ready.
+    fn is_becoming_ready(&self) -> bool {
+        let is_new = self.term.as_ref().is_some_and(|term| !term.was_ready);
+        is_new && matches!(self.situation.exclusion(), Some(Exclusion::NotReady(_)))
+    }
+
+    /// Returns true if the leader has been unreachable for this multiple of its wait.
+    fn has_waited(&self, factor: u32) -> bool {
+        let usual = if self.is_becoming_ready() { self.rules.app_grace.max(MIN_READY_WAIT) } else { UNREACHABLE_WAIT };
+        let wait = (usual * factor).saturating_mul(2_u32.saturating_pow(self.returns));
+        self.outage().is_some_and(|outage| outage.has_lasted(wait))
+    }
+
+    fn become_suspect(&mut self) {
+        self.suspicion = self.situation.fault().map(|fault| Suspicion::new(fault, self.situation.now));
+        if self.record == Record::Untried
+            && let Some(revision) = &self.rules.revision
+        {
+            self.record = Record::NeverEntered;
+            self.events.push(skipped_revisions::blocked_by("this replica", revision));
+        }
+    }
+
+    /// Returns this replica's findings for the list of replicas.
+    pub(super) fn reachability(&self) -> Reachability {
+        let unfit = match &self.situation.pod {
+            Some(pod) if self.term.is_none() => pod.unfit.as_ref().map(Exclusion::to_string),
+            Some(_) | None => None,
+        };
+        let suspect_for = self.suspicion.as_ref().map(|suspicion| self.situation.now.since(suspicion.since));
+        // A terminating pod still blocks, because the others of its revision may be deleted a moment later.
+        let is_deleted = self.situation.exclusion() == Some(&Exclusion::Deleted);
+        let blocks_rollout = self.record == Record::NeverEntered && !is_deleted;
+        Reachability { unfit, suspect_for_ms: suspect_for.map(millis), blocks_rollout }
+    }
+
+    /// Returns the reason why this leader is unreachable, or why this standby is suspect.
+    pub(super) fn fault(&self) -> Option<AppFault> {
+        if self.term.is_none() {
+            let fault = self.suspicion.as_ref()?.fault.clone();
+            return Some(AppFault { cause: format!("in its last leadership, {}", fault.cause), ..fault });
+        }
+        if !self.outage()?.is_confirmed() {
+            return None;
+        }
+        Some(AppFault { is_starting: self.is_becoming_ready() && !self.has_waited(1), ..self.situation.fault()? })
+    }
+
+    pub(super) fn take_events(&mut self) -> Vec<Event> {
+        std::mem::take(&mut self.events)
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::AppReadiness::{ProbeFailed, Ready, Unconfirmed};
-    use super::*;
-
-    const NOW: u64 = 1000;
-
-    fn at(second: u64) -> Moment {
-        Moment::default() + Duration::from_secs(second)
-    }
-
-    fn machine(revision: Option<&str>) -> Machine {
-        let revision = revision.map(str::to_owned);
-        Machine::new(Rules { revision, app_grace: Duration::from_mins(1), tolerance: Duration::from_secs(3) })
-    }
-
-    fn leader(led_for: u64, readiness: AppReadiness, unchanged_for: u64) -> Situation {
-        let app = AppCondition { readiness, since: at(NOW - unchanged_for) };
-        Situation { now: at(NOW), elected_at: Some(at(NOW - led_for)), is_ending: false, app }
-    }
-
-    fn standby(identity: &str, priority: &str, revision: &str) -> ReplicaInfo {
-        ReplicaInfo::parse(&format!("{identity}\tstandby\t{priority}\t\t0.8.0\t1\t\t\t\t\t\t\ttrue\t{revision}"))
-            .unwrap()
-    }
-
-    #[test]
-    fn a_leader_lists_and_hands_over_only_when_its_times_have_passed() {
-        for (revision, situation, expected) in [
-            (None, leader(60, ProbeFailed, 3), Some(Cause::AppUnready)),
-            (None, leader(59, ProbeFailed, 500), None),
-            (None, leader(500, ProbeFailed, 2), None),
-            (None, leader(500, Ready, 500), None),
-            (Some("old"), leader(30, Ready, 30), Some(Cause::Rollout)),
-            (Some("old"), leader(29, Ready, 500), None),
-            (Some("old"), leader(500, Ready, 29), None),
-            (Some("old"), leader(40, ProbeFailed, 40), None),
-            (Some("old"), leader(500, Unconfirmed, 500), None),
-        ] {
-            let ending = Situation { is_ending: true, ..situation };
-            let stepping_down = Situation { elected_at: None, ..situation };
-            for (situation, expected) in [(situation, expected), (ending, None), (stepping_down, None)] {
-                let mut machine = machine(revision);
-                assert_eq!(machine.begin_listing(situation), expected.is_some(), "{situation:?}");
-                let handover = machine.choose(situation, &[standby("b", "medium", "new")]);
-                assert_eq!(handover.map(|handover| handover.cause), expected, "{situation:?}");
-            }
-        }
-    }
-
-    #[test]
-    fn the_successor_is_the_ready_standby_with_the_highest_priority() {
-        let unready = |replica| ReplicaInfo { ready: false, ..replica };
-        let new = || standby("new", "low", "new");
-        let old = || standby("old", "medium", "old");
-        for (readiness, replicas, expected) in [
-            (Ready, vec![], None),
-            (Ready, vec![unready(new())], None),
-            (Ready, vec![new(), old()], None),
-            (Ready, vec![new(), unready(old())], Some("new")),
-            (Ready, vec![new(), ReplicaInfo { role: "leader".to_owned(), ..old() }], Some("new")),
-            (Ready, vec![standby("b", "high", "")], None),
-            (Ready, vec![standby("b", "low-10", "new"), standby("c", "low-2", "new")], Some("c")),
-            (Ready, vec![standby("not:valid", "high", "new"), new()], Some("new")),
-            (ProbeFailed, vec![new(), old()], Some("old")),
-            (ProbeFailed, vec![old(), standby("b", "high", "")], Some("b")),
-            (ProbeFailed, vec![unready(new()), unready(old())], None),
-        ] {
-            let handover = machine(Some("old")).choose(leader(500, readiness, 500), &replicas);
-            assert_eq!(handover.as_ref().map(|handover| handover.to.as_str()), expected, "{replicas:?}");
-        }
-    }
-
-    #[test]
-    fn a_standby_that_is_silent_once_causes_no_handover_and_a_dead_one_prevents_none() {
-        let listing = |revisions: &[&str], unanswered| {
-            let replicas = revisions.iter().map(|revision| standby(revision, "medium", revision)).collect();
-            Listing { replicas, unanswered, ..Listing::default() }
-        };
-        let complete = listing(&["new", "old"], 0);
-        let incomplete = listing(&["new"], 1);
-        let mut machine = machine(Some("old"));
-        let mut hands_over = |readiness, listing| machine.decide(leader(500, readiness, 500), listing).is_some();
-
-        let listings = [&incomplete, &incomplete, &complete, &incomplete, &incomplete, &incomplete];
-        assert_eq!(listings.map(|listing| hands_over(Ready, listing)), [false, false, false, false, false, true]);
-        assert!(hands_over(ProbeFailed, &incomplete));
-        let only_new = listing(&["new"], 0);
-        assert!(hands_over(Ready, &only_new));
-    }
-
-    #[test]
-    fn listings_are_seconds_apart() {
-        let mut machine = machine(Some("old"));
-        let lists = |second: &u64| machine.begin_listing(Situation { now: at(NOW + second), ..leader(30, Ready, 30) });
-        assert_eq!(Vec::from_iter((0..8).filter(lists)), [0, 3, 6]);
-    }
+/// Returns a replica's identity. Any client of a Redis node can publish a row, so it may be invalid.
+fn identity(replica: &ReplicaInfo) -> Option<Identity> {
+    Identity::parse(&replica.identity).ok()
 }

@@ -239,6 +239,10 @@ pub struct StatusArgs {
     /// Refresh every second until interrupted. JSON output has one line per refresh.
     #[arg(long)]
     pub watch: bool,
+    /// The replicas' selector. If it is set, also ask them whether the leader's pod is in its Service.
+    #[arg(long, value_name = "LABELS", env = "REDLEADER_KUBE_SERVICE_SELECTOR", hide_env_values = true)]
+    #[arg(help_heading = "Kubernetes")]
+    pub kube_service_selector: Option<String>,
 }
 
 /// Arguments of `replicas`.

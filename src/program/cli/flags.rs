@@ -292,6 +292,12 @@ pub struct KubernetesArgs {
     /// Mirror the lock in a Lease with this name, creating the Lease if needed.
     #[arg(long, value_name = "NAME", env = "REDLEADER_KUBE_LEASE", hide_env_values = true)]
     pub kube_lease: Option<String>,
+    /// Selector of the leader's Service, such as app=web. A leader whose pod is not in that Service hands over.
+    ///
+    /// A pod is in the Service if it has these labels, is Ready and is not deleted. See
+    /// docs/guides/unreachable-leader.md.
+    #[arg(long, value_name = "LABELS", env = "REDLEADER_KUBE_SERVICE_SELECTOR", hide_env_values = true)]
+    pub kube_service_selector: Option<String>,
 }
 
 /// The connection to the API server.

@@ -6,9 +6,9 @@ use serde_json::json;
 
 use crate::api_server::LeaseLock;
 use crate::backend::redis::error::Failure;
-use crate::backend::redis::node::subscription::listing::{Listing, list};
 use crate::backend::redis::node::subscription::callee::Callee;
-use crate::backend::redis::replica_info::ReplicaInfo;
+use crate::backend::redis::node::subscription::listing::{Listing, list};
+use crate::backend::redis::replica_info::{Reachability, ReplicaInfo};
 use crate::program::commands::CommandOutput;
 use crate::program::commands::layout::{count, table, wrap};
 use crate::program::config::{Output, ReplicasConfig};
@@ -57,7 +57,7 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
         out.push("");
     }
     if was_asked {
-        let ready = replicas.iter().filter(|replica| replica.role == "standby" && replica.not_campaigning.is_none());
+        let ready = replicas.iter().filter(|replica| replica.can_take_over());
         let (answered, ready) = (count(replicas.len(), "replica"), count(ready.count(), "standby"));
         out.push(format_args!("{lock}: {answered} answered; {ready} can take over"));
     } else {
@@ -68,8 +68,8 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
             let readiness = if replica.ready { "ready" } else { "not ready" };
             out.push(format_args!("{}: revision {revision}, {readiness}", replica.identity));
         }
-        if let Some(fault) = &replica.app_fault {
-            wrap(&mut out, "", "  ", &format!("{}: {fault}", replica.identity));
+        for finding in findings(replica) {
+            wrap(&mut out, "", "  ", &format!("{}: {finding}", replica.identity));
         }
     }
     if *unanswered > 0 {
@@ -81,6 +81,18 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
         wrap(&mut out, "", "  ", &format!("{node}: {}", explain(lock, failure)));
     }
     out
+}
+
+/// Describes why a replica does not serve, or might not as the leader.
+fn findings(replica: &ReplicaInfo) -> impl Iterator<Item = String> {
+    let Reachability { unfit, suspect_for_ms, blocks_rollout } = &replica.reachability;
+    let findings = [
+        unfit.as_ref().map(|reason| format!("unfit, because {reason}")),
+        suspect_for_ms.map(|ms| format!("suspect, because it was an unreachable leader {} s ago", ms / 1000)),
+        blocks_rollout.then(|| "rollouts skip its revision, until its pod is in the Service or deleted".to_owned()),
+        replica.app_fault.as_ref().map(ToString::to_string),
+    ];
+    findings.into_iter().flatten()
 }
 
 fn row(replica: &ReplicaInfo) -> [String; 7] {

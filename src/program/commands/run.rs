@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use tokio::runtime::Runtime;
+use tokio::task::JoinHandle;
 use tracing::{error, info, warn};
 
 pub use self::error::RunError;
@@ -31,9 +32,9 @@ use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::driver::launch::{Election, ElectionConfig};
 use crate::metrics::Metrics;
 use crate::program::app_health::{self, AppMonitor};
-use crate::program::auto_handover::{AutoHandover, Rules};
+use crate::program::auto_handover::{AutoHandover, Rules, Standbys};
 use crate::program::commands::connect;
-use crate::program::config::{Config, ShutdownTimes};
+use crate::program::config::{Config, Listen, ShutdownTimes};
 use crate::program::http::{self, Endpoints, Reporter};
 use crate::program::kubernetes::{Publishing, Settings};
 use crate::program::proxy::Proxy;
@@ -75,7 +76,7 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     let plan = shutdown.stop_plan.map(|stop_plan| work::plan(programs, &config, stop_plan, &listeners, inherited));
     let health = watch_app(&config, &endpoints, proxy.as_ref(), publishing.as_ref());
     let nodes = election.nodes();
-    start_auto_handover(&config, &endpoints, &nodes, &health);
+    let auto_handover = start_auto_handover(&config, &endpoints, &nodes, &health, publishing.as_ref());
     let (work, state) = work::wrapper(plan, &endpoints, proxy.as_ref(), health)?;
     handle_ctrl_z(&config, &inherited, &endpoints, shutdown.stops_within)?;
     let reporting = Reporting::start(publishing, &config, &endpoints);
@@ -86,7 +87,8 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     }
     election.start(None);
     let app_ports = config.app_ready.as_ref().and_then(|ready| ready.detect.clone()).unwrap_or_default();
-    let components = Components { work, proxy, app_ports, state, reporting, listeners, endpoints, nodes };
+    let components =
+        Components { work, proxy, app_ports, state, reporting, listeners, endpoints, nodes, auto_handover };
     let result = runtime.block_on(supervise(components, signals, shutdown.timeout));
 
     // Even after a failure, the child must not outlive this process.
@@ -187,30 +189,50 @@ fn watch_app(
 ) -> Arc<AppMonitor> {
     let app = &config.watched_app;
     let ready = config.app_ready.as_ref();
-    let pod = publishing.map(Publishing::own_pod).unwrap_or_default();
+    let port = match config.listen {
+        Listen::Off => None,
+        Listen::At(address) => Some(address.port()),
+        Listen::Everywhere(port) => Some(port),
+    };
+    let pod = publishing.map(|publishing| publishing.own_pod(port)).unwrap_or_default();
     let Endpoints { watch, requests, .. } = endpoints;
     let monitor = Arc::new(AppMonitor::new(app, ready, proxy.map(Proxy::gate), watch.clone(), requests.clone(), pod));
     app_health::start(&monitor, app, ready);
     monitor
 }
 
-/// Starts the handovers to a ready standby. Must be called inside a tokio runtime.
-fn start_auto_handover(config: &Config, endpoints: &Endpoints, nodes: &ElectionNodes, monitor: &Arc<AppMonitor>) {
+/// Starts the automatic handovers, unless this replica can have none. Must be called inside a tokio runtime.
+fn start_auto_handover(
+    config: &Config,
+    endpoints: &Endpoints,
+    nodes: &ElectionNodes,
+    monitor: &Arc<AppMonitor>,
+    publishing: Option<&Publishing>,
+) -> Option<JoinHandle<()>> {
     let app = &config.watched_app;
-    // A Lease has no list of replicas, and a wrapper's standbys run no app that could be ready.
-    if config.target.lease.is_some() || app.has_command {
-        return;
+    let detects_app = config.app_ready.as_ref().is_some_and(|ready| ready.detect.is_some());
+    let standbys = if config.target.lease.is_some() {
+        Standbys::Unlisted
+    } else if detects_app && !app.has_command {
+        Standbys::WithReadiness
+    } else {
+        Standbys::WithoutReadiness
+    };
+    let service = publishing.and_then(Publishing::service);
+    if standbys != Standbys::WithReadiness && service.is_none() {
+        return None;
     }
 
+    let rules = Rules { revision: config.revision.clone(), app_grace: app.grace, tolerance: app.dead_after, standbys };
     let handover = AutoHandover {
-        lock: config.target.lock.clone(),
+        replica: endpoints.reporter.replica().clone(),
         nodes: nodes.clone(),
         monitor: Arc::clone(monitor),
+        service,
         watch: endpoints.watch.clone(),
         requests: endpoints.requests.clone(),
     };
-    let rules = Rules { revision: config.revision.clone(), app_grace: app.grace, tolerance: app.dead_after };
-    tokio::spawn(handover.run(rules));
+    Some(tokio::spawn(handover.run(rules)))
 }
 
 fn log_started(config: &Config, stops_within: Duration) {

@@ -29,7 +29,7 @@ const WATCH_EVERY: Duration = Duration::from_secs(1);
 
 /// Builds the status page once, or with `--watch` prints it repeatedly until stdout is closed.
 async fn show(config: StatusConfig) -> io::Result<CommandOutput> {
-    let StatusConfig { target, control, output, watch, plugin_wait } = config;
+    let StatusConfig { target, control, output, watch, has_service, plugin_wait } = config;
     let lock = target.lock.clone();
     if let Some(lease) = &target.lease {
         plugin::wait(&lease.cluster, plugin_wait).await?;
@@ -40,7 +40,7 @@ async fn show(config: StatusConfig) -> io::Result<CommandOutput> {
         let next = clock::now() + WATCH_EVERY;
         let (mut seen, replica) = tokio::join!(reader.observe(None), replica(control.as_ref(), lock.as_str()));
         add_local_quarantine(&mut seen, replica.as_ref());
-        let apps = Apps::ask(&target, &seen, control.as_ref(), replica.as_ref()).await;
+        let apps = Apps::ask(&target, &seen, control.as_ref(), replica.as_ref(), has_service).await;
         let page = page(lock.as_str(), &seen, replica, &apps, origin.as_ref(), output);
         if !watch {
             return Ok(page);
@@ -70,6 +70,7 @@ impl Apps {
         seen: &Observation,
         control: Option<&ControlAddress>,
         local: Option<&serde_json::Value>,
+        has_service: bool,
     ) -> Self {
         let Some(holder) = seen.holder() else {
             return Self { of_leader: None, of_others: app_faults::of_replicas(target, seen, control).await };
@@ -81,9 +82,14 @@ impl Apps {
             Some(control) if is_local && holder.owner.address().is_none() => control::own_fault(control).await,
             Some(_) | None => holder.app_fault(target.lock.as_str()).await,
         };
-        let Some(of_leader) = of_leader else { return Self::default() };
+        // An unreachable leader is the exception, because `kubectl exec` may not reach its pod either.
+        if of_leader.is_none() && !has_service {
+            return Self::default();
+        }
+
         let mut of_others = app_faults::of_replicas(target, seen, control).await;
-        of_others.retain(|other| holder.owner.identity() != Some(&other.identity));
+        let listed = of_others.extract_if(.., |other| holder.owner.identity() == Some(&other.identity)).last();
+        let Some(of_leader) = of_leader.or(listed.map(|leader| leader.fault)) else { return Self::default() };
         Self { of_leader: Some(of_leader), of_others }
     }
 

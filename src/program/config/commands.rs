@@ -37,6 +37,8 @@ pub struct StatusConfig {
     pub output: Output,
     /// True to refresh until interrupted.
     pub watch: bool,
+    /// True if the replicas know whether the leader's pod is in its Service.
+    pub has_service: bool,
     /// The longest wait for a credential plugin, if `--connect-timeout` is set.
     pub plugin_wait: Option<Duration>,
 }
@@ -46,9 +48,10 @@ impl FromArgs<StatusArgs> for StatusConfig {
         let target = Target::read(&args.target, errors).target;
         let control = control(&args.endpoints, None, errors);
         let output = output(&args.output, errors);
+        let has_service = kubernetes::service_selector(args.kube_service_selector.as_deref(), errors).is_some();
         let target = target?;
         let plugin_wait = plugin_wait(&args.target, &target);
-        Some(Self { target, control, output: output?, watch: args.watch, plugin_wait })
+        Some(Self { target, control, output: output?, watch: args.watch, has_service, plugin_wait })
     }
 }
 

@@ -13,6 +13,8 @@ use crate::program::config::error_list::ConfigErrors;
 use crate::program::config::{lease, value};
 use crate::program::kubernetes::{PodName, Selector, Settings, Workload};
 
+const SERVICE_SELECTOR: &str = "--kube-service-selector";
+
 /// The replica's pod. Each field is `None` if it was not configured.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pod {
@@ -59,12 +61,17 @@ pub(super) fn settings(
     } else if lease.is_some() && !errors.has_none_of(&["--redis"]) {
         errors.warn("--kube-lease only mirrors a lock on Redis nodes: to take the lock on a Lease, use --lease".into());
     }
+    let service_selector = service_selector(args.kube_service_selector.as_deref(), errors);
+    if !label && service_selector.as_ref().is_some_and(Selector::has_role) {
+        errors.add(SERVICE_SELECTOR, ValueError::Needs("--kube-label, which sets the role that it selects"));
+    }
     let wanted = [
         (label, "--kube-label"),
         (condition, "--kube-condition"),
         (events, "--kube-events"),
         (deletion_cost, "--kube-deletion-cost"),
         (lease.is_some(), "--kube-lease"),
+        (service_selector.is_some(), SERVICE_SELECTOR),
     ];
     // `--kube-proxy` alone does not enable publishing.
     let (_, flag) = wanted.into_iter().find(|(is_on, _)| *is_on)?;
@@ -80,7 +87,18 @@ pub(super) fn settings(
     let uid = need(&pod.uid, "--pod-uid, or POD_UID in the environment (fieldRef metadata.uid)");
     let pod = PodName { name: name?, namespace: namespace?, uid: uid? };
     warn_about(&cluster, errors);
-    Some(Settings { pod, label, condition, events, deletion_cost, lease, cluster })
+    Some(Settings { pod, label, condition, events, deletion_cost, lease, service_selector, cluster })
+}
+
+/// Parses `--kube-service-selector`. An empty value counts as unset.
+pub(super) fn service_selector(text: Option<&str>, errors: &mut ConfigErrors) -> Option<Selector> {
+    let text = text.filter(|text| !text.trim().is_empty())?;
+    let selector = errors.check(SERVICE_SELECTOR, selector(text))?;
+    if selector.has_other_role() {
+        let remedy = "never selects the leader: write redleader.dev/role=leader, or leave the role out";
+        errors.add(SERVICE_SELECTOR, ValueError::Invalid(remedy));
+    }
+    Some(selector)
 }
 
 /// Parses the flags for reaching the API server. An empty value counts as unset.
@@ -109,7 +127,7 @@ pub(super) fn workload(text: &str) -> Result<Workload, ValueError> {
     Workload::parse(value::plain(text)?).ok_or(ValueError::Invalid("must be deployment/NAME or statefulset/NAME"))
 }
 
-/// Parses `label-leader --selector`.
+/// Parses a label selector.
 pub(super) fn selector(text: &str) -> Result<Selector, ValueError> {
     Selector::parse(value::plain(text)?).ok_or(ValueError::Selector)
 }

@@ -64,9 +64,10 @@ fn rules(config: &Config) -> Vec<Value> {
     };
     let mut rules = Vec::new();
     if let Some(publish) = &config.kubernetes {
+        let reads_pod = publish.label || publish.condition || publish.service_selector.is_some();
         let on_pods = [
-            ("get", publish.label || publish.condition || publish.lease.is_some()),
-            ("watch", publish.label || publish.condition || publish.deletion_cost),
+            ("get", reads_pod || publish.lease.is_some()),
+            ("watch", reads_pod || publish.deletion_cost),
             ("patch", publish.label || publish.deletion_cost),
         ];
         let verbs: Vec<&str> = on_pods.into_iter().filter_map(|(verb, is_needed)| is_needed.then_some(verb)).collect();

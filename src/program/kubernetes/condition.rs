@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::pod::{CONDITION, Pod};
 use super::publisher::{Publish, PublisherContext};
+use super::rejection::Rejection;
 use super::snapshot::Snapshot;
 use crate::api_server::failure::Failure;
 use crate::api_server::notation::{camel_case, timestamp};
@@ -29,6 +30,7 @@ pub(super) struct ConditionValue {
 pub(super) struct Condition {
     /// The last status that was set, and its transition time.
     last: Mutex<Option<(String, Time)>>,
+    pub(super) rejection: Rejection,
 }
 
 impl Condition {
@@ -70,7 +72,10 @@ impl Publish for Condition {
     async fn send(&self, context: &PublisherContext, desired: &ConditionValue) -> Result<Option<u64>, Failure> {
         let since = self.transition_time(context, &desired.status);
         let pod = json!({"uid": context.pod.uid});
-        let pod = set(context, &context.pod.name, &pod, desired, since.clone()).await?;
+        let result = set(context, &context.pod.name, &pod, desired, since.clone()).await;
+        self.rejection.record(&result);
+
+        let pod = result?;
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some((desired.status.clone(), since));
         Ok(pod.version())
     }

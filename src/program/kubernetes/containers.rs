@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::Value;
 
 /// An app container that runs alongside the sidecar.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +21,13 @@ pub(super) struct PodSpec {
     restart_policy: String,
     init_containers: Vec<Container>,
     containers: Vec<Container>,
+    readiness_gates: Vec<ReadinessGate>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ReadinessGate {
+    condition_type: String,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -30,13 +38,14 @@ struct Container {
     command: Vec<String>,
     ports: Vec<Port>,
     restart_policy: String,
-    readiness_probe: Option<IgnoredAny>,
+    readiness_probe: Option<Value>,
     startup_probe: Option<IgnoredAny>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Port {
+    name: String,
     container_port: u16,
     protocol: String,
 }
@@ -82,13 +91,39 @@ impl ContainerStatus {
 impl Container {
     /// Returns true if the container's name, image or command identifies it as redleader.
     fn is_redleader(&self) -> bool {
-        let is_ours =
-            |path: &String| path.rsplit('/').next().and_then(|last| last.split([':', '@']).next()) == Some("redleader");
-        [&self.name, &self.image].into_iter().chain(self.command.first()).any(is_ours)
+        [&self.name, &self.image].into_iter().chain(self.command.first()).any(|path| names_redleader(path))
+    }
+
+    /// Returns true if the readiness probe asks this process, which listens on `own_port`, or runs its binary.
+    fn probes_redleader(&self, own_port: Option<u16>) -> bool {
+        let Some(probe) = &self.readiness_probe else { return false };
+        let target = &probe["httpGet"]["port"];
+        let is_target = |number: u16| {
+            *target == number || self.ports.iter().any(|port| port.container_port == number && *target == port.name)
+        };
+        own_port.is_some_and(is_target) || probe["exec"]["command"][0].as_str().is_some_and(names_redleader)
     }
 }
 
+/// Returns true for a name, image or path whose last part is `redleader`.
+fn names_redleader(path: &str) -> bool {
+    path.rsplit('/').next().and_then(|last| last.split([':', '@']).next()) == Some("redleader")
+}
+
 impl PodSpec {
+    pub(super) fn has_readiness_gate(&self, condition: &str) -> bool {
+        self.readiness_gates.iter().any(|gate| gate.condition_type == condition)
+    }
+
+    /// Returns true if a native sidecar is not ready. redleader does not count, because it may be ready only as leader.
+    pub(super) fn has_unready_sidecar(&self, statuses: &[ContainerStatus], own_port: Option<u16>) -> bool {
+        self.init_containers.iter().any(|container| {
+            let is_ours = container.is_redleader() || container.probes_redleader(own_port);
+            let is_ready = statuses.iter().any(|status| status.name == container.name && status.ready);
+            container.restart_policy == "Always" && !is_ours && !is_ready
+        })
+    }
+
     /// Returns the images of all containers.
     pub(super) fn images(&self) -> impl Iterator<Item = &str> {
         self.containers.iter().chain(&self.init_containers).map(|container| container.image.as_str())
@@ -106,12 +141,43 @@ impl PodSpec {
             let is_init = self.init_containers.iter().any(|init| init.name == container.name);
             let is_done = has_succeeded && (is_init || self.restart_policy != "Always");
             let ports = container.ports.iter().filter(|port| port.protocol != "SCTP");
+            let has_probe = container.readiness_probe.is_some() || container.startup_probe.is_some();
             (!is_done).then(|| AppContainer {
                 is_running: status.state.running.is_some(),
-                probe: container.readiness_probe.or(container.startup_probe).map(|_| status.ready),
+                probe: has_probe.then_some(status.ready),
                 ports: ports.map(|port| port.container_port).collect(),
             })
         })
         .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn only_the_native_sidecars_of_others_have_to_be_ready() {
+        let probing = |port: Value| json!({"httpGet": {"path": "/readyz", "port": port}});
+        for (field, value, counts) in [
+            ("readinessProbe", probing(json!(15021)), true),
+            ("readinessProbe", probing(json!("admin")), true),
+            ("readinessProbe", probing(json!(9797)), false),
+            ("readinessProbe", probing(json!("http")), false),
+            ("readinessProbe", json!({"exec": {"command": ["/redleader", "wait"]}}), false),
+            ("image", json!("mirror.example/redleader:1"), false),
+            ("restartPolicy", json!(""), false),
+        ] {
+            let ports = json!([{"name": "http", "containerPort": 9797}, {"name": "admin", "containerPort": 15021}]);
+            let mut container = json!({"name": "other", "restartPolicy": "Always", "ports": ports});
+            container[field] = value;
+            let spec: PodSpec = from_value(json!({"initContainers": [container]})).unwrap();
+            for ready in [true, false] {
+                let status = from_value(json!({"name": "other", "ready": ready})).unwrap();
+                assert_eq!(spec.has_unready_sidecar(&[status], Some(9797)), counts && !ready, "{container}");
+            }
+        }
     }
 }

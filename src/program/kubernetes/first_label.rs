@@ -8,15 +8,11 @@ use kube::core::params::Patch;
 use serde_json::json;
 
 use super::pod::{LEADER, Pod, ROLE, TOKEN};
+use super::selector::Selector;
 use crate::api_server::client::Api;
 use crate::api_server::failure::Failure;
-use crate::api_server::notation::is_object_name;
 use crate::api_server::permission::{self, Permission};
 use crate::metrics::publishing::Code;
-
-/// A label selector that matches all pods of a release.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Selector(String);
 
 /// The outcome of [`Selector::label_leader`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,18 +26,6 @@ pub enum FirstLabel {
 }
 
 impl Selector {
-    /// Parses comma-separated `KEY=VALUE` pairs.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        let is_label = |label: &str| {
-            let Some((key, value)) = label.split_once('=') else { return false };
-            let (is_prefix, name) =
-                key.split_once('/').map_or((true, key), |(prefix, name)| (is_object_name(prefix), name));
-            is_prefix && !name.is_empty() && is_label_text(name) && is_label_text(value)
-        };
-        text.split(',').all(is_label).then(|| Self(text.to_owned()))
-    }
-
     /// Describes the missing RBAC permissions for [`Selector::label_leader`] in one line. Returns `None` if none is
     /// missing or the check fails.
     pub async fn missing_permissions(&self, api: &Api) -> Option<String> {
@@ -56,7 +40,7 @@ impl Selector {
     /// Fails if the API server is unavailable or rejects a request.
     pub async fn label_leader(&self, api: &Api) -> Result<FirstLabel, Failure> {
         let objects = api.objects::<v1::Pod>(Some(api.namespace()));
-        let pods: Vec<Pod> = objects.list(&self.0).await?;
+        let pods: Vec<Pod> = objects.list(self.as_str()).await?;
         let (name, pod) = match self.choose(&pods) {
             Ok(chosen) => chosen,
             Err(reason) => return Ok(reason),
@@ -74,7 +58,7 @@ impl Selector {
 
     /// Returns the pod to label, or the outcome if there is none.
     fn choose<'a>(&self, pods: &'a [Pod]) -> Result<(&'a str, &'a Pod), FirstLabel> {
-        let selector = &self.0;
+        let selector = self.as_str();
         let is_ready = |pod: &&Pod| pod.is_ready() && !pod.is_deleted();
         let name = |pod: &'a Pod| pod.metadata.name.as_deref().unwrap_or_default();
         if pods.is_empty() {
@@ -96,16 +80,6 @@ impl Selector {
             ))),
         }
     }
-}
-
-/// Returns true if `text` is a valid label value or the name part of a label key.
-fn is_label_text(text: &str) -> bool {
-    let is_end = |byte: Option<&u8>| byte.is_none_or(u8::is_ascii_alphanumeric);
-    let bytes = text.as_bytes();
-    bytes.len() <= 63
-        && is_end(bytes.first())
-        && is_end(bytes.last())
-        && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(byte))
 }
 
 #[cfg(test)]
@@ -145,26 +119,6 @@ mod tests {
                 if is_final { FirstLabel::NotNeeded(reason.to_owned()) } else { FirstLabel::Unclear(reason.to_owned()) }
             });
             assert_eq!(found, expected, "{short}");
-        }
-    }
-
-    #[test]
-    fn a_selector_is_made_of_labels_with_a_value() {
-        for (text, is_ok) in [
-            ("app=web", true),
-            ("app.kubernetes.io/instance=my-app,app.kubernetes.io/component=replica", true),
-            ("app=", true),
-            ("app", false),
-            ("=web", false),
-            ("app=web,", false),
-            ("app!=web", false),
-            ("app in (web)", false),
-            ("app==web", false),
-            ("a b=web", false),
-            ("A_/x=web", false),
-            ("app=-web", false),
-        ] {
-            assert_eq!(Selector::parse(text).is_some(), is_ok, "{text}");
         }
     }
 }

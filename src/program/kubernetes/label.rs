@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::pod::{LEADER, Pod, ROLE, STANDBY, TOKEN};
 use super::publisher::{Publish, PublisherContext};
+use super::rejection::Rejection;
 use super::routing::Routing;
 use super::snapshot::{Ended, Snapshot};
 use crate::api_server::failure::Failure;
@@ -30,6 +31,7 @@ pub(super) enum Role {
 
 pub(super) struct Label {
     pub(super) routing: Routing,
+    pub(super) rejection: Rejection,
 }
 
 impl Publish for Label {
@@ -62,7 +64,10 @@ impl Publish for Label {
             // Set this before the request, which may be applied even if no response arrives.
             self.routing.set(true);
         }
-        context.patch_metadata(metadata).await
+
+        let result = context.patch_metadata(metadata).await;
+        self.rejection.record(&result);
+        result
     }
 
     fn confirmed(&self, state: &Role) {

@@ -11,6 +11,8 @@ use super::routing::Routing;
 pub struct OwnPod {
     pub(super) latest: Option<watch::Receiver<Option<Pod>>>,
     pub(super) routing: Option<Routing>,
+    /// The port of `--listen`, which identifies redleader's container under any name.
+    pub(super) port: Option<u16>,
 }
 
 impl OwnPod {
@@ -18,6 +20,12 @@ impl OwnPod {
     #[must_use]
     pub fn containers(&self) -> Vec<AppContainer> {
         self.read(Pod::app).unwrap_or_default()
+    }
+
+    /// Returns true if a native sidecar, such as a service mesh proxy, is known to keep the pod from being Ready.
+    #[must_use]
+    pub fn has_unready_sidecar(&self) -> bool {
+        self.read(|pod| pod.has_unready_sidecar(self.port)).unwrap_or(false)
     }
 
     /// Returns true if a publisher watches the pod, but has not received it yet.

@@ -1,18 +1,12 @@
-//! A partial Pod type, and the watch on the replica's own pod that detects external changes to the published state.
+//! A partial Pod type.
 
-use std::sync::Arc;
-
-use k8s_openapi::api::core::v1::{self, PodCondition};
+use k8s_openapi::api::core::v1::PodCondition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::sync::watch;
 
 use super::containers::{AppContainer, ContainerStatus, PodSpec};
-use super::settings::PodName;
-use crate::api_server::client::Api;
 pub(super) use crate::api_server::notation::TOKEN;
-use crate::api_server::watching::keep_watching;
 use redleader_core::reply::Token;
 
 /// The label of every replica's pod: [`LEADER`] or [`STANDBY`].
@@ -96,6 +90,15 @@ impl Pod {
         self.ready().is_some_and(|ready| ready.status == "True")
     }
 
+    /// Returns true if the pod cannot be Ready until [`CONDITION`] is set.
+    pub(super) fn awaits_condition(&self) -> bool {
+        self.spec.has_readiness_gate(CONDITION) && self.condition().is_none_or(|condition| condition.status != "True")
+    }
+
+    pub(super) fn has_unready_sidecar(&self, own_port: Option<u16>) -> bool {
+        self.spec.has_unready_sidecar(&self.status.init_container_statuses, own_port)
+    }
+
     /// Returns the app's containers.
     pub(super) fn app(&self) -> Vec<AppContainer> {
         let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
@@ -120,17 +123,4 @@ impl Pod {
     pub(super) fn has_restarted(&self) -> bool {
         self.status.container_statuses.iter().any(|container| container.restart_count > 0)
     }
-}
-
-/// Watches the replica's own pod until the process exits.
-pub(super) async fn watch(api: Arc<Api>, name: PodName, pods: watch::Sender<Option<Pod>>) {
-    let note = |object: Option<Value>| {
-        // Ignore deletions, and any later pod with the same name.
-        let pod: Option<Pod> = object.map(serde_json::from_value).transpose()?;
-        if let Some(pod) = pod.filter(|pod| pod.metadata.uid.as_ref() == Some(&name.uid)) {
-            pods.send_replace(Some(pod));
-        }
-        Ok(())
-    };
-    keep_watching(&api, &api.objects::<v1::Pod>(Some(&name.namespace)), &name.name, |pod, _| note(pod)).await;
 }

@@ -37,6 +37,10 @@ impl Settings {
             need(pods("watch"), "--kube-deletion-cost");
             need(pods("patch"), "--kube-deletion-cost");
         }
+        if self.service_selector.is_some() {
+            need(pods("get"), "--kube-service-selector");
+            need(pods("watch"), "--kube-service-selector");
+        }
         if let Some(name) = &self.lease {
             for verb in ["get", "patch", "create"] {
                 need(Permission::on_lease(verb, name), "--kube-lease");
@@ -86,6 +90,7 @@ pub(super) async fn report(api: Arc<Api>, settings: Settings) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::program::kubernetes::selector::Selector;
     use crate::program::kubernetes::settings::PodName;
 
     #[test]
@@ -97,11 +102,13 @@ mod tests {
             events: false,
             deletion_cost: false,
             lease: None,
+            service_selector: None,
             cluster: Default::default(),
         };
         let lease = Some("l".to_owned());
         for (settings, expected) in [
             (none.clone(), ""),
+            (Settings { service_selector: Selector::parse("app=web"), ..none.clone() }, "get pods, watch pods"),
             (Settings { label: true, ..none.clone() }, "get pods, watch pods, patch pods"),
             (Settings { condition: true, ..none.clone() }, "get pods, watch pods, patch pods/status"),
             (Settings { deletion_cost: true, ..none.clone() }, "watch pods, patch pods"),

@@ -1,5 +1,6 @@
 //! The publisher settings.
 
+use super::selector::Selector;
 use crate::api_server::{Cluster, ConnectError, Origin};
 
 /// The enabled publishers and the pod that they update.
@@ -17,6 +18,8 @@ pub struct Settings {
     pub deletion_cost: bool,
     /// The name of the Lease that mirrors the lock, if any.
     pub lease: Option<String>,
+    /// The selector of the Service in which the leader's pod has to be, if any.
+    pub service_selector: Option<Selector>,
     /// The way to reach the API server.
     pub cluster: Cluster,
 }

@@ -17,7 +17,11 @@ use redleader_core::request::{Readiness, Request};
 pub(super) struct Campaign {
     /// The health that the election was last told. Until then, it treats the app as unhealthy.
     is_healthy: Option<bool>,
+    /// The readiness that the election was last told.
     readiness: Readiness,
+    /// The readiness according to app detection alone.
+    detected: Readiness,
+    campaigns_last: bool,
     /// The number of consecutive failures of the health check, and the number that makes the app unhealthy.
     failures: u32,
     threshold: u32,
@@ -39,6 +43,8 @@ impl Campaign {
         Self {
             is_healthy: None,
             readiness: Readiness::Ready,
+            detected: Readiness::Ready,
+            campaigns_last: false,
             failures: 0,
             threshold: ready.map_or(1, |ready| ready.failures),
             fault: None,
@@ -85,16 +91,15 @@ impl Campaign {
             self.settled_at = now;
             self.was_present = is_running;
         }
-        let mut actions = Vec::new();
-        let readiness = match self.presence {
+
+        self.detected = match self.presence {
             Presence::Present => Readiness::Ready,
             // The kubelet may get another result than the sidecar, so this failure alone never ends a leadership.
             Presence::Unknown | Presence::ProbeFailed => Readiness::Unknown,
             Presence::Absent | Presence::Incomplete | Presence::Closed | Presence::Unready => Readiness::NotReady,
         };
-        if std::mem::replace(&mut self.readiness, readiness) != readiness {
-            actions.push(Action::Request(Request::Readiness(readiness)));
-        }
+        let mut actions = Vec::from_iter(self.report_readiness());
+
         let is_healthy = self.presence != Presence::Absent;
         let is_settled = is_healthy || !leads || now.since(self.settled_at) >= self.dead_after;
         if self.is_healthy.unwrap_or(false) != is_healthy && is_settled {
@@ -102,6 +107,19 @@ impl Campaign {
             actions.push(Action::Request(Request::Health(is_healthy)));
         }
         actions
+    }
+
+    pub(super) fn handle_order(&mut self, campaigns_last: bool) -> Option<Action> {
+        self.campaigns_last = campaigns_last;
+        self.report_readiness()
+    }
+
+    /// Tells the election of a change. `Unknown` only delays a campaign, and never ends a leadership.
+    fn report_readiness(&mut self) -> Option<Action> {
+        let is_lowered = self.campaigns_last && self.detected == Readiness::Ready;
+        let readiness = if is_lowered { Readiness::Unknown } else { self.detected };
+        let has_changed = std::mem::replace(&mut self.readiness, readiness) != readiness;
+        has_changed.then_some(Action::Request(Request::Readiness(readiness)))
     }
 
     /// Returns the time at which an app that has disappeared was last present, if a detection has confirmed that after

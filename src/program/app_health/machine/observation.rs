@@ -24,6 +24,8 @@ pub(crate) enum Observation {
     Health(Result<(), CheckFault>),
     /// The result of `--app-detect`.
     Presence(Presence),
+    /// True if the replica is unfit or suspect, so that its pod may get no traffic as the leader.
+    CampaignsLast(bool),
     /// CMD has started, or a sidecar's gate has opened.
     Started,
     /// The startup check has passed, or there is none.

@@ -65,7 +65,7 @@ impl Listeners {
     pub(super) fn serve(
         self,
         endpoints: &Endpoints,
-nodes: ElectionNodes,
+        nodes: ElectionNodes,
         stopped: &watch::Receiver<bool>,
     ) -> tokio::task::JoinSet<io::Result<()>> {
         let mut serving = tokio::task::JoinSet::new();
@@ -77,8 +77,7 @@ nodes: ElectionNodes,
             serving.spawn(http::serve(listener, http::public(endpoints.clone()), until(stopped.clone())));
         }
         if let Some(listener) = self.control {
-            let router =
-                http::control(endpoints.clone()).layer(Extension(nodes)).layer(Extension(self.has_command));
+            let router = http::control(endpoints.clone()).layer(Extension(nodes)).layer(Extension(self.has_command));
             serving.spawn(http::serve(listener, router, until(stopped.clone())));
         }
         serving

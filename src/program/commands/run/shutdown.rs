@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use redleader_core::backend_kind::BackendKind;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tracing::info;
 
 use super::error::RunError;
@@ -31,6 +32,7 @@ pub(super) struct Components {
     pub(super) endpoints: Endpoints,
     /// The Redis nodes, through which the control endpoints discover other replicas.
     pub(super) nodes: ElectionNodes,
+    pub(super) auto_handover: Option<JoinHandle<()>>,
 }
 
 /// Runs all components, then stops them in order: the work, the election, the reporting tasks and HTTP. Returns the
@@ -40,7 +42,8 @@ pub(super) async fn supervise(
     mut signals: StopSignals,
     limit: Duration,
 ) -> Result<u8, RunError> {
-    let Components { work, proxy, app_ports, state, reporting, listeners, endpoints, nodes } = components;
+    let Components { work, proxy, app_ports, state, reporting, listeners, endpoints, nodes, auto_handover } =
+        components;
     let (stop, stopped) = watch::channel(false);
     let mut serving = listeners.serve(&endpoints, nodes, &stopped);
     let mut code = work.is_none().then_some(ExitCode::Success.code());
@@ -63,6 +66,10 @@ pub(super) async fn supervise(
     };
     restart_on_panic(None);
     info!(reason, "stopping");
+    // From here on, only the shutdown decides when the lock is released.
+    if let Some(task) = auto_handover {
+        task.abort();
+    }
     if let Some(pod_termination) = pod_termination {
         pod_termination.outlive_app(&app_ports).await.map_err(|err| RunError::System("a timer", err))?;
     }

@@ -22,12 +22,12 @@ pub(super) struct Caller<'a> {
 
 impl<'a> Caller<'a> {
     pub(super) async fn connect(callee: &'a Callee, lock: &'a LockName) -> Result<Self, Failure> {
-let node = &callee.settings;
+        let node = &callee.settings;
         let budget = Budget::new(node.connect_timeout);
         let (mut wire, endpoint) = match &callee.reached {
-Some(reached) => (dial_again(&node.url, &node.tls, reached, budget).await?, reached.clone()),
-None => dial(&node.url, &node.tls, &mut Resolver::default(), budget).await?,
-};
+            Some(reached) => (dial_again(&node.url, &node.tls, reached, budget).await?, reached.clone()),
+            None => dial(&node.url, &node.tls, &mut Resolver::default(), budget).await?,
+        };
 
         budget.wait(Kind::Timeout, "the server's first answer", log_in(&mut wire, node)).await?;
         Ok(Self { node, lock, wire, endpoint })

@@ -8,10 +8,10 @@ use futures_util::stream::{self, Stream, StreamExt as _};
 use tokio::time::timeout;
 
 use super::Channels;
+use super::callee::Callee;
 use super::caller::Caller;
 use super::responder::{LIST, LISTED, Topic, pause_after_answer};
 use crate::backend::redis::error::Failure;
-use super::callee::Callee;
 use crate::backend::redis::replica_info::ReplicaInfo;
 use crate::clock;
 use redleader_core::name::LockName;

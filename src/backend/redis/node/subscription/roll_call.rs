@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::caller::Caller;
 use super::callee::Callee;
+use super::caller::Caller;
 use crate::{clock, random};
 use redleader_core::name::{Identity, LockName};
 

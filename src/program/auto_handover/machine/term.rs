@@ -1,0 +1,52 @@
+//! The times that are counted within one leadership.
+
+use std::time::Duration;
+
+use super::input::Situation;
+use super::outage::{Confirmation, Outage};
+use crate::clock::Moment;
+use crate::program::app_health::readiness::AppReadiness;
+
+/// One leadership of this replica.
+#[derive(Debug)]
+pub(super) struct Term {
+    pub(super) elected_at: Moment,
+    observed_at: Moment,
+    /// The total time for which the leader has served.
+    pub(super) served: Duration,
+    /// True if the pod has been Ready in this leadership.
+    pub(super) was_ready: bool,
+    pub(super) outage: Option<Outage>,
+}
+
+impl Term {
+    pub(super) const fn new(elected_at: Moment) -> Self {
+        Self { elected_at, observed_at: elected_at, served: Duration::ZERO, was_ready: false, outage: None }
+    }
+
+    pub(super) fn observe(&mut self, situation: &Situation) {
+        let now = situation.now;
+        let previous = std::mem::replace(&mut self.observed_at, now);
+        self.was_ready |= situation.pod.as_ref().is_some_and(|pod| pod.is_ready);
+
+        // A drain shows that the kubelet is stopping the app. A deletion does not, because the kubelet may be dead.
+        let is_unreachable = situation.exclusion().is_some() && !situation.is_draining;
+        match &mut self.outage {
+            _ if !is_unreachable => self.outage = None,
+            None => self.outage = Some(Outage::begin(situation)),
+            Some(_) if situation.is_waiting_for_app() => {}
+            Some(outage) => outage.advance(now.since(previous)),
+        }
+
+        if self.is_serving(situation) {
+            self.served += now.since(previous.max(situation.app.since));
+        }
+    }
+
+    /// Returns true if the app is ready and gets its traffic. A leader that cannot read its pod assumes the latter, so
+    /// that it hands over in an upgrade that has removed its RBAC permissions.
+    pub(super) fn is_serving(&self, situation: &Situation) -> bool {
+        let gets_traffic = self.outage.as_ref().is_none_or(|outage| outage.confirmation == Confirmation::Failed);
+        situation.app.readiness == AppReadiness::Ready && gets_traffic
+    }
+}
