@@ -277,7 +277,8 @@ nodes:
 
 appReady:
   # Prefer replicas whose app is running, based on its first port and its probes. In mode `label`, a rollout also
-  # waits for the app. Disable this if the app opens its port only while it leads.
+  # waits for the app. Disable this if the app opens its port only while it leads; a leader whose pod is not in the
+  # Service then keeps its lock.
   detect: true
   # Campaign only while the app is healthy: `http://127.0.0.1:PORT/PATH`, `file:PATH`, or with `wrap.enabled`
   # `exec:COMMAND`.
@@ -287,7 +288,7 @@ appReady:
   # Number of consecutive failed checks after which the leader steps down. Defaults to 3.
   failures: null
   # Time without any leader after which a replica with an unhealthy app may lead. Defaults to 1m. A rollout waits
-  # equally long for the app's port, and the proxy for a starting app.
+  # equally long for the app's port, the proxy for a starting app, and a new leader for its pod to become Ready.
   grace: ""
 
 # Preferred zones for the leader, best first, as in the Kubernetes node label `topology.kubernetes.io/zone`. Requires
@@ -392,7 +393,8 @@ maxFailedExtends: 0
 ## Publishing the leader
 
 publish:
-  # Publish the label `redleader.dev/role` on each pod; mode `label` turns it on.
+  # Publish the label `redleader.dev/role` on each pod; mode `label` turns it on. In mode `readiness`, it also makes a
+  # leader hand over if its pod is not in the Service.
   label: false
   # Publish the pod condition `redleader.dev/leader`; mode `gate` turns it on.
   condition: false

@@ -106,3 +106,52 @@ fn the_handover_is_rejected_where_a_rollout_would_hang() {
         sidecar(chart, &[&values]).unwrap();
     }
 }
+
+#[test]
+#[ignore = "needs Helm"]
+fn a_sidecar_that_reads_its_pod_accepts_any_probe_and_container() {
+    let values = json!({
+        "publish": {"label": true},
+        "app": {"readinessProbe": {"grpc": {"port": 8080}}},
+        "extraContainers": [{"name": "b", "image": "b"}],
+    });
+    assert!(!sidecar(MAIN, &[&values, &handover()]).unwrap().contains("The sidecar cannot run"));
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn replicas_that_read_their_pods_get_the_selector_of_the_service() {
+    const SELECTOR: &str = "REDLEADER_KUBE_SERVICE_SELECTOR";
+    const WARNING: &str = "--set publish.label=true";
+    let label = json!({"mode": "label"});
+    for (values, is_set) in [
+        (json!({}), true),
+        (json!({"wrap": {"enabled": true}, "proxy": {"enabled": true}}), true),
+        (json!({"mode": "gate"}), true),
+        (json!({"mode": "readiness", "publish": {"label": true}}), true),
+        (json!({"app": {"port": null, "ports": []}}), false),
+        (json!({"appReady": {"detect": false}}), false),
+        (json!({"service": {"spec": {"publishNotReadyAddresses": true}}}), false),
+        (json!({"image": {"tag": "0.8.0"}}), false),
+    ] {
+        let output = sidecar(MAIN, &[&label, &values]).unwrap();
+        let expected = is_set.then(|| selector_of_service(&output));
+        assert_eq!(variable(&output, SELECTOR), json!(expected), "{values}");
+        assert!(!output.contains(WARNING), "{values}");
+    }
+
+    let without_access = sidecar(MAIN, &[]).unwrap();
+    assert!(without_access.contains(WARNING) && !without_access.contains(SELECTOR));
+    assert_eq!(variable(&sidecar(MAIN, &[&label, &env(SELECTOR, "")]).unwrap(), SELECTOR), "");
+    assert_eq!(variable(&sidecar(OWN, &[&label]).unwrap(), SELECTOR), Value::Null);
+    assert_eq!(variable(&sidecar(OWN, &[&label, &env(SELECTOR, "app=web")]).unwrap(), SELECTOR), "app=web");
+}
+
+fn selector_of_service(output: &str) -> String {
+    let document = output.split("\n---\n").find(|document| document.contains("templates/service.yaml")).unwrap();
+    let service = redleader::program::inject::objects(document).unwrap().remove(0);
+    let labels = service["spec"]["selector"].as_object().unwrap().iter();
+    let mut labels = Vec::from_iter(labels.map(|(key, value)| format!("{key}={}", value.as_str().unwrap())));
+    labels.sort();
+    labels.join(",")
+}

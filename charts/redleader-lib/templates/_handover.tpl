@@ -53,10 +53,11 @@
     cannot tell when the app is ready: set app.image, and app.port or app.readinessProbe
   {{- else if gt (int64 .Values.replicas) 100 -}}
     works with at most 100 replicas, above which a rollout waits for two Ready pods: lower replicas
-  {{- else if and .Values.extraContainers (eq (include "redleader.mode" .) "readiness") -}}
-    cannot see the readiness of extraContainers in mode readiness: use mode gate
+  {{- else if and .Values.extraContainers (not (include "redleader.readsPod" .)) -}}
+    cannot see the readiness of extraContainers in mode readiness: set publish.label, or use mode gate
   {{- else if $unsupported -}}
-    cannot run {{ first $unsupported }} in mode readiness: use mode gate, or httpGet or tcpSocket on a port of the app
+    cannot run {{ first $unsupported }} in mode readiness: set publish.label, use mode gate,
+    {{- " or use httpGet or tcpSocket on a port of the app" }}
   {{- end -}}
 {{- end -}}
 

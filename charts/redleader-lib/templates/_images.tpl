@@ -31,6 +31,7 @@ including 0.1, which was never released and is a usual tag for one's own build. 
   0.6  added the liveness check, Kubernetes probes and the stop target `auto`
   0.7  added the readiness check and `--exit-on-failure`
   0.8  added `--revision` and the probes of app detection
+  0.9  added `--kube-service-selector`
 */}}
 {{- define "redleader.isImageBefore" -}}
   {{- $release := regexFind `^v?0\.[2-9]([.@_-]|$)` (toString .context.Values.image.tag) -}}

@@ -3,6 +3,13 @@
 {{- define "redleader.publishesLabel" -}}{{- if or .Values.publish.label (include "redleader.selectsRole" .) }}true{{ end -}}{{- end -}}
 {{- define "redleader.publishesCondition" -}}{{- if or .Values.publish.condition (eq (include "redleader.mode" .) "gate") }}true{{ end -}}{{- end -}}
 
+{{/* True if a replica with these values reads its pod's status, also after the next upgrade. */}}
+{{- define "redleader.readsPod" -}}
+  {{- if or .Values.publish.label .Values.publish.condition (ne (include "redleader.mode" .) "readiness") -}}
+    true
+  {{- end -}}
+{{- end -}}
+
 {{- define "redleader.publishes" -}}
 {{- if or (include "redleader.publishesLabel" .) (include "redleader.publishesCondition" .) .Values.publish.lease .Values.publish.events .Values.publish.deletionCost }}true{{ end -}}
 {{- end -}}

@@ -110,6 +110,7 @@ rules:
 - {variables: [APP_DETECT], never: '^[01]$', must: 'not be 0 or 1, which could mean a port: write on or off, or "1," for port 1'}
 - {variables: [APP_DETECT], pattern: '(?i)on|off|true|false|yes|no||{{ $port }}( *, *{{ $port }})*,?', must: 'be on, off, or ports such as 8080,8443'}
 - {variables: [APP_READINESS_PROBE, APP_STARTUP_PROBE], pattern: '\{.*\}', must: be an httpGet or tcpSocket probe as JSON in quotes}
+- {variables: [KUBE_SERVICE_SELECTOR], pattern: '([\w./-]+ *= *[\w.-]*( *, *[\w./-]+ *= *[\w.-]*)*)?', must: 'be labels with commas between them, such as app=web,redleader.dev/role=leader'}
 - {variables: [REVISION], pattern: '[\w.-]{1,63}', must: 'be up to 63 letters, digits and - _ .'}
 - {values: [appReady.check], variables: [APP_READY], never: '{{ $shellPath }}', pattern: '{{ $check }}', must: 'be http://HOST:PORT/PATH, file:PATH with a full path, or exec:COMMAND'}
 - {values: [proxy.startupCheck], variables: [PROXY_STARTUP_CHECK, READINESS_CHECK, LIVENESS_CHECK], never: '{{ $shellPath }}', pattern: '/([^\p{Cc} ]| +[^\p{Cc} #])*|\{.*\}|{{ $check }}', must: 'be a path such as /healthz, http://HOST:PORT/PATH, file:PATH with a full path, exec:COMMAND, or a Kubernetes Probe as JSON in quotes'}

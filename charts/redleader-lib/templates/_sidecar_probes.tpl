@@ -5,7 +5,7 @@ runs them too. Nothing here rejects a probe, because the kubelet may accept one 
 
 {{/*
 Returns JSON with `checks`, which maps environment variables to the probes that the sidecar runs, and `unsupported`,
-which lists the values that it cannot run.
+which lists the values whose results it can neither get that way nor read from its pod.
 */}}
 {{- define "redleader.sidecarProbes" -}}
   {{- $checks := dict -}}
@@ -17,7 +17,7 @@ which lists the values that it cannot run.
         {{- $probe := include "redleader.sidecarProbe" (dict "context" $ "probe" .) -}}
         {{- if and $probe (not (include "redleader.isImageBefore" (dict "context" $ "minor" 8))) -}}
           {{- $_ := set $checks $variable (fromJson $probe) -}}
-        {{- else -}}
+        {{- else if not (include "redleader.readsPod" $) -}}
           {{- $unsupported = append $unsupported (print "app." $key) -}}
         {{- end -}}
       {{- end -}}
@@ -90,6 +90,6 @@ Returns the handler of such a probe as JSON, which is empty if the sidecar canno
   {{- if and $probes.unsupported (not .Values.appReady.check) -}}
     {{- $counts := ternary "only the app's port counts" "only the port and the other probe count" (empty $probes.checks) -}}
 The sidecar cannot run {{ join " or " $probes.unsupported }}, so {{ $counts }}, and an unready app can keep the lock.
-Set appReady.check, or see docs/guides/app-failures.md#app-detection for the probes that it can run.
+Set publish.label or appReady.check, or see docs/guides/app-failures.md#app-detection for the probes that it can run.
   {{- end -}}
 {{- end -}}

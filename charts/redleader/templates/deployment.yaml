@@ -11,6 +11,14 @@
   {{- $_ := set $annotations "redleader.dev/autoscaled" "true" -}}
 {{- end -}}
 
+{{- /* The library cannot know the Service, so it gets the selector in extraEnv, where a later entry wins. */ -}}
+{{- $replica := omit . "Values" -}}
+{{- $_ := set $replica "Values" (deepCopy .Values) -}}
+{{- with include "redleader.serviceSelector" . -}}
+  {{- $variable := dict "name" "REDLEADER_KUBE_SERVICE_SELECTOR" "value" . -}}
+  {{- $_ := set $replica.Values "extraEnv" (prepend ($.Values.extraEnv | default list) $variable) -}}
+{{- end -}}
+
 apiVersion: apps/v1
 kind: Deployment
 metadata: {{- include "redleader.metadata" (dict "context" . "name" $name "annotations" $annotations) | nindent 2 }}
@@ -48,14 +56,14 @@ spec:
           {{- toYaml . | nindent 8 }}
         {{- end }}
         {{- if .Values.app.image }}
-          {{- include "redleader.sidecar" . | trim | nindent 8 }}
+          {{- include "redleader.sidecar" $replica | trim | nindent 8 }}
         {{- end }}
       {{- end }}
       containers:
         {{- if .Values.app.image }}
-        - {{ include "redleader.app" . | nindent 10 | trim }}
+        - {{ include "redleader.app" $replica | nindent 10 | trim }}
         {{- else }}
-        - {{ include "redleader.container" . | nindent 10 | trim }}
+        - {{ include "redleader.container" $replica | nindent 10 | trim }}
         {{- end }}
         {{- with .Values.extraContainers }}
           {{- toYaml . | nindent 8 }}

@@ -1,0 +1,39 @@
+{{/* The Service's selector, with which a leader that gets no traffic hands over. */}}
+
+{{/* True if the replicas could tell from their pods whether the leader is in the Service. */}}
+{{- define "redleader.canCheckService" -}}
+  {{- $hasService := include "redleader.ports" . | fromJsonArray -}}
+  {{- $needsReady := not (.Values.service.spec).publishNotReadyAddresses -}}
+  {{- $hasFlag := not (include "redleader.isImageBefore" (dict "context" . "minor" 9)) -}}
+  {{- if and $hasService $needsReady $hasFlag (include "redleader.detect" .) -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/* Returns the value of `--kube-service-selector`, or nothing. Both publishers have its RBAC permissions. */}}
+{{- define "redleader.serviceSelector" -}}
+  {{- $readsPod := or (include "redleader.publishesLabel" .) (include "redleader.publishesCondition" .) -}}
+  {{- if and $readsPod (include "redleader.canCheckService" .) -}}
+    {{- $labels := list -}}
+    {{- range $key, $value := include "redleader.selectorLabels" . | fromYaml -}}
+      {{- $labels = append $labels (print $key "=" $value) -}}
+    {{- end -}}
+
+    {{- /* The Service keeps the role for one upgrade longer, but the flag would then expect Ready standbys. */ -}}
+    {{- if eq (include "redleader.mode" .) "label" -}}
+      {{- $labels = append $labels "redleader.dev/role=leader" -}}
+    {{- end -}}
+    {{- join "," $labels -}}
+  {{- end -}}
+{{- end -}}
+
+{{/*
+Returns a warning for NOTES.txt if only the access to the pod is missing. The upgrade that leaves mode `label` gets it
+too, because the next one removes that access.
+*/}}
+{{- define "redleader.unreachableNote" -}}
+  {{- if and (include "redleader.canCheckService" .) (not (include "redleader.readsPod" .)) -}}
+WARNING: A leader that gets no traffic keeps its lock, for example after its kubelet has stopped.
+With `--set publish.label=true`, it reads its pod and hands over: see docs/guides/unreachable-leader.md.
+  {{- end -}}
+{{- end -}}
