@@ -16,7 +16,7 @@ use clap::CommandFactory;
 use redleader::metrics::publishing::{Code, Target};
 use redleader::program::cli::Cli;
 use redleader::program::http::{Report, Reporter};
-use redleader::program::kubernetes::{PodName, Settings};
+use redleader::program::kubernetes::{PodName, Selector, Settings};
 use redleader::program::output::exit::ExitCode;
 use redleader_core::event::{AcquireOutcome, ExtendOutcome, ReleaseOutcome, StepDown};
 use redleader_core::leadership::{State, Vote};
@@ -194,12 +194,14 @@ fn documented_rbac_permissions_match_the_required_ones() {
         events: false,
         deletion_cost: false,
         lease: None,
+        service_selector: None,
         cluster: Default::default(),
     };
     let flags = [
         Settings { label: true, ..none.clone() },
         Settings { condition: true, ..none.clone() },
         Settings { deletion_cost: true, ..none.clone() },
+        Settings { service_selector: Selector::parse("app=web"), ..none.clone() },
         Settings { lease: Some("l".to_owned()), ..none.clone() },
         Settings { events: true, ..none },
     ];
