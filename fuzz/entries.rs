@@ -29,6 +29,7 @@ use redleader::program::config::{
 use redleader::program::http::client::Method;
 use redleader::program::http::{ControlAddress, Endpoints, Reporter, bind_tcp, control, public, serve};
 use redleader::program::inject;
+use redleader::program::kubernetes::Selector;
 use redleader::program::output::lines::{self, Lines, MAX_BYTES};
 use redleader::program::proxy::greeting::{Answer as PeerAnswer, Greeting};
 use redleader_core::backend_kind::BackendKind;
@@ -257,6 +258,13 @@ pub fn replica_info(lines: &str) -> Option<ReplicaInfo> {
     let replica = ReplicaInfo::parse(lines.split('\n').next()?)?;
     assert_eq!(ReplicaInfo::parse(&replica.to_string()).as_ref(), Some(&replica));
     Some(replica)
+}
+
+/// Parses a label selector. A valid one keeps its meaning when it is formatted again.
+pub fn selector(text: &str) -> Option<Selector> {
+    let selector = Selector::parse(text)?;
+    assert_eq!(Selector::parse(selector.as_str()).as_ref(), Some(&selector));
+    Some(selector)
 }
 
 /// Parses a Kubernetes `Probe`. A valid one has no time of zero, which would be a busy loop or an instant timeout.

@@ -13,6 +13,7 @@
 
 mod costs;
 mod crowd;
+mod detection;
 mod hung;
 mod leases;
 mod many;
@@ -43,11 +44,12 @@ const PUBLISHED: [Part; 6] = [
 ];
 
 /// These compare redleader with itself or its last release to find regressions, so their results are only printed.
-const PRINTED: [Part; 5] = [
+const PRINTED: [Part; 6] = [
     ("hung", hung::measure),
     ("readyz", readyz::measure),
     ("proxy-tcp", proxy_tcp::measure),
     ("release", release::measure),
+    ("release-detection", detection::measure),
     ("release-scripts", scripts::measure),
 ];
 

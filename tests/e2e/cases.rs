@@ -40,6 +40,7 @@ mod start_order;
 mod typed_values;
 mod tools;
 mod tutorial;
+mod unreachable;
 mod upgrades;
 mod value_rules;
 mod wrapped_probes;
@@ -52,6 +53,7 @@ pub fn all() -> Vec<Case> {
     [
         upgrades::CASES,
         gated::CASES,
+        unreachable::CASES,
         operations::CASES,
         inject::CASES,
         recipes::CASES,

@@ -41,7 +41,12 @@ impl EndpointWatch {
 
     /// Returns the largest number of pods that were Ready together, including those that terminate.
     pub fn most_ready(&self) -> usize {
-        self.counts("serving").into_iter().map(|(_, count)| count).max().unwrap_or_default()
+        self.most_with("serving")
+    }
+
+    /// Returns the largest number of endpoints that had this condition together.
+    pub fn most_with(&self, condition: &str) -> usize {
+        self.counts(condition).into_iter().map(|(_, count)| count).max().unwrap_or_default()
     }
 
     /// Returns the time of each change, and the number of endpoints that then had this condition.

@@ -1,4 +1,4 @@
-//! Firewall rules between a pod and the API server, in the cluster's network namespace.
+//! Firewall rules between a pod and the API server or its kubelet, in the cluster's network namespace.
 
 use std::process::{Command, Output};
 
@@ -14,6 +14,11 @@ impl Firewall {
     /// Drops all packets from this pod to the API server.
     pub fn around(address: &str) -> Self {
         Self::new(vec![words(&["INPUT", "-s", address, "-p", "tcp", "--dport", PORT, "-j", "DROP"])])
+    }
+
+    /// Drops the kubelet's probes of this pod's redleader, and the test's own requests too.
+    pub fn against_probes(address: &str) -> Self {
+        Self::new(vec![words(&["OUTPUT", "-d", address, "-p", "tcp", "--dport", "9797", "-j", "DROP"])])
     }
 
     /// Drops packets in both directions on this pod's open connections to the API server, but not on new ones. Also

@@ -58,3 +58,12 @@ fn a_role_that_names_the_lease_of_the_lock_gets_a_warning() {
     with("Role", "leases").inject(&[NODES]).does_not_say("names the Lease");
     with("Role", "configmaps").inject(&[]).does_not_say("names the Lease");
 }
+
+#[test]
+fn a_selector_that_the_user_sets_gets_its_permissions() {
+    let output = App::new().inject(&[NODES, "--env=REDLEADER_KUBE_SERVICE_SELECTOR=app=wiki"]);
+    assert_eq!(
+        output.added("Role")["rules"],
+        json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "watch"]}])
+    );
+}

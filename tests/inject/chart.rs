@@ -195,6 +195,8 @@ fn the_additions_are_those_of_the_chart() {
     let is_shared = |name: &str| {
         name != "data"
             && name != "REDLEADER_PROXY_FORWARDED_FOR"
+            // The Service of an injected app selects all replicas, whose proxies forward to the leader.
+            && name != "REDLEADER_KUBE_SERVICE_SELECTOR"
             && only_in_chart.iter().all(|(own, _)| name != format!("REDLEADER_{own}"))
     };
     for field in ["env", "ports", "volumeMounts"] {

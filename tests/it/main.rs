@@ -137,6 +137,7 @@ mod kubernetes {
     pub mod chart_hooks;
     mod outages;
     mod publishing;
+    mod unreachable;
 }
 
 /// Metrics, alerts, dashboards and the log.

@@ -62,6 +62,11 @@ impl Released {
         found.unwrap_or_else(|| panic!("every release has {feature}"))
     }
 
+    /// Returns the release before the one that added a feature. `scripts/build-binaries` has to name that feature.
+    pub fn last_before(feature: &str) -> Self {
+        Self::all().into_iter().rfind(|release| !release.has(feature)).expect("the oldest release adds no feature")
+    }
+
     /// Returns true if this release or an earlier one added the feature.
     pub fn has(self, feature: &str) -> bool {
         let first = Self::all().into_iter().find(|release| release.added.split(',').any(|added| added == feature));

@@ -225,7 +225,7 @@ fn start_auto_handover(
 
     let rules = Rules { revision: config.revision.clone(), app_grace: app.grace, tolerance: app.dead_after, standbys };
     let handover = AutoHandover {
-        replica: endpoints.reporter.replica().clone(),
+        replica: Replica { lock: config.target.lock.clone(), identity: config.identity.clone() },
         nodes: nodes.clone(),
         monitor: Arc::clone(monitor),
         service,

@@ -92,10 +92,10 @@ fn survives_short_outage(release: &Release<'_>) {
 }
 
 /// A guard that stops the API server, and restarts it when dropped.
-struct Outage<'a>(&'a Cluster);
+pub struct Outage<'a>(&'a Cluster);
 
 impl<'a> Outage<'a> {
-    fn begin(cluster: &'a Cluster) -> Self {
+    pub fn begin(cluster: &'a Cluster) -> Self {
         cluster.part("stop", "apiserver");
         Self(cluster)
     }

@@ -1,6 +1,6 @@
 //! Readiness-gated pods: rollouts with `rolloutHandover`, and apps that fail their readiness probe.
 
-mod app;
+pub mod app;
 mod disturbed;
 pub mod guide;
 mod rollouts;
@@ -21,5 +21,7 @@ pub const CASES: &[Case] = &[
     Case::new("gated-unready", unready::all, "an unready leader hands over, but only to a ready standby").soak_only(),
     Case::new("gated-switch", switch::on_and_off, "turning rolloutHandover on or off finishes").soak_only(),
     Case::new("gated-last-release", switch::last_release, "an app with probes upgrades and rolls back in each mode")
+        .soak_only(),
+    Case::new("gated-last-modes", switch::modes, "each mode of the last release upgrades, switches and rolls back")
         .soak_only(),
 ];

@@ -61,7 +61,8 @@ pub const CASES: &[Case] = &[
         drain::under_a_budget,
         "a drain finishes under a PodDisruptionBudget with maxUnavailable 1, for both kinds on a ReadWriteOnce claim",
     )
-    .in_stage(Stage::Reboot),
+    .in_stage(Stage::Reboot)
+    .soak_only(),
     Case::new(
         "inject-twins",
         twins::compare,

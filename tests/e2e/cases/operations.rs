@@ -1,6 +1,6 @@
 //! Ordinary events in the life of the README's install, and the manual's commands for them.
 
-mod manual;
+pub mod manual;
 mod mistakes;
 mod node_loss;
 mod redis;

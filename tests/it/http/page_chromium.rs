@@ -3,13 +3,12 @@
 //!
 //! With `REDLEADER_PICTURES=DIR` the screenshots are written to DIR, for docs/guides/monitoring.md.
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use test_support::wait::within;
 use test_support::{
-    Browser, Checker, Data, Page, Replica, ReplicaOptions, SLOW, Servers, TempDir, View, binary, boot_ms, eventually,
-    figure, setting,
+    Browser, Checker, Data, Page, Replica, ReplicaOptions, SLOW, Servers, TempDir, View, boot_ms, eventually, figure,
+    setting,
 };
 
 mod states;
@@ -156,12 +155,7 @@ fn kubernetes_pod_names_and_host_names_fit_a_phone() {
     let urls: Vec<_> =
         hosts.iter().zip(servers.iter()).map(|(host, node)| format!("redis://{host}:{}", node.port())).collect();
     let directory = TempDir::new();
-    let (file, launcher) = (directory.join("hosts"), directory.join("redleader"));
-    std::fs::write(&file, format!("127.0.0.1 {}\n", hosts.join(" "))).unwrap();
-    let inside = format!("mount --bind {} /etc/hosts && exec {} \"$@\"", file.display(), binary().display());
-    let unshare = if rustix::process::getuid().is_root() { "unshare" } else { "unshare --map-root-user" };
-    std::fs::write(&launcher, format!("#!/bin/sh\nexec {unshare} --mount sh -c '{inside}' sh \"$@\"\n")).unwrap();
-    std::fs::set_permissions(&launcher, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let launcher = test_support::binary_with_hosts(&directory, &format!("127.0.0.1 {}\n", hosts.join(" ")));
     let start = |pod| ReplicaOptions::new("my-app", pod, &urls).binary(launcher.clone()).start();
 
     let old = start("my-app-7d9f8c6b5d-9kq7w");

@@ -1,5 +1,8 @@
 //! The app's probes in a sidecar, and the leader's handover to a ready standby.
 
+mod rollouts;
+mod surroundings;
+
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
@@ -15,6 +18,7 @@ const GRACE: Duration = Duration::from_secs(4);
 const SETTINGS: &str = "--ttl 3s --node-timeout 500ms --app-ready-every 100ms --app-grace 4s --app-detect on";
 
 /// A web server that answers 200 on some paths, and 503 on all others. Dropping it closes its port.
+/// The body of `/cut` ends early.
 struct App {
     port: u16,
     passing: Arc<Mutex<Vec<&'static str>>>,
@@ -34,7 +38,9 @@ impl App {
             let length = stream.read(&mut request).unwrap_or_default();
             let request = String::from_utf8_lossy(&request[..length]);
             let passes = paths.lock().unwrap().iter().any(|path| request.starts_with(&format!("GET {path} ")));
-            let _ = write!(stream, "HTTP/1.1 {} X\r\nContent-Length: 0\r\n\r\n", if passes { 200 } else { 503 });
+            let status = if passes { 200 } else { 503 };
+            let length = u8::from(request.starts_with("GET /cut "));
+            let _ = write!(stream, "HTTP/1.1 {status} X\r\nContent-Length: {length}\r\n\r\n");
         });
         Self { port, passing, _server: server }
     }
@@ -50,9 +56,16 @@ impl App {
     }
 
     fn sidecar(&self, nodes: &Servers, identity: &str) -> ReplicaOptions {
-        let options = ReplicaOptions::new("probed", identity, &nodes.urls()).args(SETTINGS.split(' '));
-        options.args(["--app-readiness-probe", &self.probe("/ready", 0)])
+        self.sidecar_on(&nodes.urls(), identity)
     }
+
+    fn sidecar_on(&self, urls: &[String], identity: &str) -> ReplicaOptions {
+        without_probes(urls, identity).args(["--app-readiness-probe", &self.probe("/ready", 0)])
+    }
+}
+
+fn without_probes(urls: &[String], identity: &str) -> ReplicaOptions {
+    ReplicaOptions::new("probed", identity, urls).args(SETTINGS.split(' '))
 }
 
 /// Returns a replica's row in the output of this binary's `replicas`, or null.
@@ -146,11 +159,11 @@ fn a_replica_is_ready_only_after_its_startup_probe_and_the_delay_of_the_kubelet(
 }
 
 #[test]
-#[ignore = "needs redis-server and the newest release"]
-fn a_standby_of_the_last_release_is_never_ready_and_reads_the_new_row() {
+#[ignore = "needs redis-server and earlier releases"]
+fn a_standby_of_the_last_release_is_never_ready_before_0_8_0_and_reads_the_new_row() {
     let nodes = Servers::start(1);
     let app = App::start(&["/ready"]);
-    let binary = Released::newest().binary().expect("scripts/build-binaries has built it");
+    let binary = Released::last_before("ready-standby").binary().expect("scripts/build-binaries has built it");
     let new = app.sidecar(&nodes, "new").args(["--revision=7d9"]).start();
     new.wait_elected(1, SLOW);
     let old = ReplicaOptions::new("probed", "old", &nodes.urls()).args(["--ttl=3s"]).binary(binary.clone()).start();
@@ -163,8 +176,30 @@ fn a_standby_of_the_last_release_is_never_ready_and_reads_the_new_row() {
 }
 
 #[test]
+#[ignore = "needs redis-server and the newest release"]
+fn a_sidecar_of_the_last_release_takes_the_lock_and_hands_it_back() {
+    let nodes = Servers::start(1);
+    let [own, other] = [(); 2].map(|()| App::start(&["/ready"]));
+    let new = own.sidecar(&nodes, "new").start();
+    new.wait_elected(1, SLOW);
+    let binary = Released::newest().binary().expect("scripts/build-binaries has built it");
+    let old = other.sidecar(&nodes, "old").binary(binary).start();
+
+    own.pass(&[]);
+    old.wait_elected(1, SLOW);
+    own.pass(&["/ready"]);
+    other.pass(&[]);
+    new.wait_elected(2, SLOW);
+    Checker::check_replicas([&new, &old]).assert_clean("handovers between releases");
+}
+
+#[test]
 fn settings_with_which_no_handover_could_happen_are_rejected() {
     for (words, expected) in [
+        ("--kube-service-selector=app", "--kube-service-selector: must"),
+        ("--kube-service-selector=app=web", "--kube-service-selector: needs --pod-name"),
+        ("--kube-service-selector=redleader.dev/role=leader", "needs --kube-label"),
+        ("--kube-service-selector=redleader.dev/role=standby", "never selects the leader"),
         ("--revision=a", "--revision: needs --app-detect"),
         ("--revision= --app-detect=on", "--revision"),
         ("--revision=a\tb --app-detect=on", "--revision"),

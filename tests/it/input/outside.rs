@@ -437,6 +437,16 @@ fn random_descriptions_of_replicas_are_parsed_or_rejected() {
 }
 
 #[test]
+fn random_selectors_are_parsed_or_rejected() {
+    let label = " ?([a-z]{1,9}/)?[A-Za-z0-9]{1,63} ?= ?([a-z][-_.][0-9])? ?";
+    let fields = (string_regex(&format!("{label}(,{label}){{0,5}}")).unwrap(), edits());
+    check_random("selectors", 2_000, &fields, |(text, edit)| {
+        assert_eq!(entries::selector(&text).unwrap().as_str(), text.replace(' ', ""));
+        entries::selector(&String::from_utf8_lossy(&edited(&text, edit)));
+    });
+}
+
+#[test]
 fn random_faults_of_an_app_keep_their_parts() {
     let fields = (string_regex("[^\t\n;]{1,40}").unwrap(), 1..u32::MAX, edits());
     check_random("faults of an app", 2_000, &fields, |(cause, failures, edit)| {

@@ -28,7 +28,8 @@ impl<'a> App<'a> {
     /// Prepares a release without installing it.
     pub fn new(cluster: &'a Cluster, name: &str, values: &[&str]) -> Self {
         let release = Release::new(cluster, name, &[&[ONE_NODE, PROBE], values].concat());
-        Self { release, witness: Witness::start(cluster, name, "redleader") }
+        let is_wrapped = values.iter().any(|value| value.contains("wrap.enabled=true"));
+        Self { release, witness: Witness::start(cluster, name, if is_wrapped { "app" } else { "redleader" }) }
     }
 
     /// Installs a release, and waits until its leader serves.

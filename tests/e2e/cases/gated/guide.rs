@@ -38,9 +38,11 @@ pub fn manifest(cluster: &Cluster) {
     app.kubectl("exec svc/my-app -c redleader -- /redleader resign");
     let second = successor_of(&first);
     app.kubectl("rollout restart deployment/my-app");
-    successor_of(&second);
+    let third = successor_of(&second);
+    app.kubectl(&format!("label pod {third} app-"));
+    successor_of(&third);
 
     assert!(app.release.pod(&first).is_none() && app.release.pod(&second).is_none(), "an old pod remains");
     assert_eq!(endpoints.most_ready(), 1, "the pods that were Ready together");
-    assert_eq!(app.finish().terms.len(), 3, "the install, the resign and the rollout");
+    assert_eq!(app.finish().terms.len(), 4, "the install, the resign, the rollout and the removed label");
 }

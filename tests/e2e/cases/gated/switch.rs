@@ -78,3 +78,32 @@ pub fn last_release(cluster: &Cluster) {
         app.finish();
     });
 }
+
+pub fn modes(cluster: &Cluster) {
+    let last = Released::newest();
+    in_parallel([("label", "readiness"), ("readiness", "gate"), ("gate", "label")], |(from, to)| {
+        let values = format!("mode={from},replicas=2,{HANDOVER},{}", tag(&last.image()));
+        let mut app = App::new(cluster, &format!("last-{from}-{to}"), &[&values]);
+        must_succeed("helm install", app.release.put("install", &chart_of(last), &[]));
+
+        let mut leader = app.serving();
+        let mut assert_replaced = |app: &App<'_>| {
+            let former = std::mem::replace(&mut leader, app.rollout_finished());
+            assert_ne!(leader, former, "from {from} to {to}");
+        };
+        for value in [tag(IMAGE), format!("mode={to}")] {
+            must_succeed("helm upgrade", app.release.upgrade(&[&value], &["--reuse-values"]));
+            assert_replaced(&app);
+        }
+
+        let name = &app.release.name;
+        let rollback = cluster.command("helm").args(["rollback", name, "1", "-n", name]).output();
+        must_succeed("helm rollback", rollback.expect("helm runs"));
+        if to == "label" {
+            // A leader in mode `label` has no revision, so this rollback crosses the switch of rolloutHandover.
+            app.kubectl(&format!("delete pod {}", app.release.next_leader(&[])));
+        }
+        assert_replaced(&app);
+        app.finish();
+    });
+}

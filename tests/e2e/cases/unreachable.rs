@@ -1,0 +1,35 @@
+//! Leaders whose pod is not in their Service.
+
+mod causes;
+mod kept;
+mod kubelet;
+mod rollouts;
+mod shared;
+
+use crate::case::{Case, Stage};
+
+pub const CASES: &[Case] = &[
+    Case::new("unreachable-slow-gate", rollouts::slow_gate, "a readiness gate of three minutes opens in the end")
+        .soak_only(),
+    Case::new("unreachable-rollouts", rollouts::never_ready, "the old revision serves if no new pod can be Ready")
+        .soak_only(),
+    Case::new("unreachable-policy", causes::policy, "a leader whose label is rejected says so, and hands over"),
+    Case::new("unreachable-causes", causes::others, "a removed label, a pod's copy and a recreated account heal")
+        .soak_only(),
+    Case::new("unreachable-probe", kept::one_failed_probe, "one failed probe ends no leadership"),
+    Case::new("unreachable-slow-apps", kept::slow_apps, "an app may need two minutes to start or stop").soak_only(),
+    Case::new("unreachable-api", kept::api_outage, "five minutes without the API server end no leadership")
+        .in_stage(Stage::Reboot)
+        .soak_only(),
+    Case::new("unreachable-kubelet", kubelet::default_mode, "a leader whose kubelet stops hands over")
+        .in_stage(Stage::Reboot),
+    Case::new("unreachable-modes", kubelet::other_modes, "it does so in every mode, but not at a kubelet's restart")
+        .in_stage(Stage::Reboot)
+        .soak_only(),
+    Case::new("unreachable-deleted", kubelet::complications, "it does so if it is deleted, or has a standby nearby")
+        .in_stage(Stage::Reboot)
+        .soak_only(),
+    Case::new("unreachable-runbook", kubelet::runbook, "without the flag, the runbook's steps need no kubelet")
+        .in_stage(Stage::Reboot)
+        .soak_only(),
+];

@@ -1,0 +1,130 @@
+//! Leaders that lack a label or condition, although their kubelet works.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::shared::{GATE, LABEL, LONG_GAP, Leader, READINESS, SHORT_GAP, assert_gap, wait_for_answer};
+use crate::case::in_parallel;
+use crate::cases::gated::app::App;
+use crate::cluster::{ADMIN, Cluster, WEB_2};
+use crate::endpoint_watch::EndpointWatch;
+use crate::pod;
+use crate::release::LONG;
+use test_support::wait::{eventually, let_time_pass};
+
+const DENIAL: &str = "frozen-by-policy";
+
+fn install<'a>(cluster: &'a Cluster, name: &str, mode: &str) -> App<'a> {
+    let app = App::install(cluster, name, &[mode, "replicas=2"]);
+    app.wait_for_ready_replicas(2);
+    app
+}
+
+/// Runs a subcommand in a pod, and returns its output on one line.
+fn ask(app: &App<'_>, pod: &str, words: &[&str]) -> String {
+    let output = app.release.exec(pod, "redleader", &[&["/redleader"], words].concat());
+    Vec::from_iter(String::from_utf8_lossy(&output.stdout).split_whitespace()).join(" ")
+}
+
+/// Adds an admission policy that rejects the leader's label on one pod.
+fn deny_label(app: &App<'_>, pod: &str) {
+    let name = &app.release.name;
+    let rule = json!({
+        "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["UPDATE"], "resourceNames": [pod],
+    });
+    let validation =
+        json!({"expression": format!("object.metadata.labels['{}'] != 'leader'", pod::ROLE), "message": DENIAL});
+    for (kind, spec) in [
+        (
+            "ValidatingAdmissionPolicy",
+            json!({"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]}),
+        ),
+        ("ValidatingAdmissionPolicyBinding", json!({"policyName": name, "validationActions": ["Deny"]})),
+    ] {
+        let version = "admissionregistration.k8s.io/v1";
+        let object = json!({"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec});
+        app.release.cluster.apply(&object.to_string());
+    }
+
+    let path = format!("{}?dryRun=All", app.release.pod_path(pod));
+    let patch = json!({"metadata": {"labels": {pod::ROLE: "leader"}}});
+    eventually("the policy applies", LONG, || app.release.cluster.patch_as(ADMIN, &path, &patch).err());
+}
+
+pub fn policy(cluster: &Cluster) {
+    let app = install(cluster, "denied-label", LABEL);
+    let first = app.serving();
+    let denied = app.release.pods().iter().map(pod::name).find(|name| *name != first).expect("a standby");
+    deny_label(&app, &denied);
+
+    // During this cooldown, the unreachable leader has no ready standby.
+    pod::resign(pod::redleader(&first), "45s");
+    Leader::among(&app.release.pods(), &[&first]).assert_stays(Duration::from_secs(20));
+    for words in [&["status"][..], &["doctor", "--for=1s"]] {
+        let output = ask(&app, &first, words);
+        assert!(output.contains("not in the Service") && output.contains(DENIAL), "{output}");
+    }
+
+    assert_eq!(app.serving(), first);
+    let log = app.kubectl(&format!("logs {denied} -c redleader"));
+    assert!(log.contains("leader not in the Service") && log.contains(r#""cause":"unreachable""#), "{log}");
+    let listing = ask(&app, &first, &["replicas"]);
+    assert!(listing.contains(&format!("{denied}: suspect")), "{listing}");
+    app.kubectl("delete validatingadmissionpolicy,validatingadmissionpolicybinding denied-label");
+    assert_eq!(app.finish().terms.len(), 3);
+}
+
+/// A fault, which gets the leader's name.
+type Fault = fn(&App<'_>, &str);
+
+pub fn others(cluster: &Cluster) {
+    let faults: [(&str, &str, Fault, Duration); 5] = [
+        ("removed-label", LABEL, remove_label, SHORT_GAP),
+        ("copy-label", LABEL, elect_copy, SHORT_GAP),
+        ("copy-readiness", READINESS, elect_copy, SHORT_GAP),
+        ("account-label", LABEL, recreate_account, SHORT_GAP),
+        ("account-gate", GATE, recreate_account, LONG_GAP),
+    ];
+    in_parallel(faults, |(name, mode, inject, limit)| {
+        let app = install(cluster, name, mode);
+        let endpoints = EndpointWatch::start(&app.release);
+        inject(&app, &app.serving());
+
+        eventually("the Service is empty", LONG, || endpoints.periods_without("ready").pop());
+        app.serving();
+        assert_gap(&app, &endpoints, limit);
+        app.finish();
+    });
+}
+
+fn remove_label(app: &App<'_>, leader: &str) {
+    app.kubectl(&format!("label pod {leader} app.kubernetes.io/component-"));
+    wait_for_answer(app, &[leader]);
+}
+
+fn elect_copy(app: &App<'_>, leader: &str) {
+    app.kubectl(&format!("debug {leader} --copy-to=copy --set-image=app={WEB_2} --profile=restricted"));
+    let copy = eventually("the copy runs", LONG, || {
+        app.release.pod("copy").filter(|copy| pod::condition(copy, "Ready") == Some("True"))
+    });
+    let listing = ask(app, leader, &["replicas"]);
+    assert!(listing.contains("copy: unfit, because the pod lacks the label"), "{listing}");
+
+    // It campaigns last, so it wins only by name.
+    ask(app, leader, &["resign", "--to=copy"]);
+    Leader::among(&[copy], &[]);
+}
+
+fn recreate_account(app: &App<'_>, leader: &str) {
+    let old_pods = app.release.pods();
+    for verb in ["delete", "create"] {
+        app.kubectl(&format!("{verb} serviceaccount {}", app.release.name));
+    }
+    let_time_pass("the API server caches a valid token for 10 s", Duration::from_secs(11));
+
+    // Only the replacement of this pod has a valid token.
+    app.kubectl(&format!("delete pod {leader} --wait=false"));
+    let unreachable = Leader::among(&old_pods, &[leader]);
+    wait_for_answer(app, &[leader, &unreachable.name]);
+}

@@ -1,0 +1,168 @@
+//! The leader's kubelet stops, and its containers run on.
+
+use std::sync::Mutex;
+use std::time::Duration;
+
+use super::shared::{GATE, LABEL, Leader, READINESS, SHORT_GAP, WRAPPER, assert_gap, wait_for_answer};
+use crate::case::in_parallel;
+use crate::cases::events::{LOST, ON_SURVIVOR, wait_for_node};
+use crate::cases::gated::app::App;
+use crate::cases::operations::manual;
+use crate::cluster::Cluster;
+use crate::endpoint_watch::EndpointWatch;
+use crate::pod;
+use crate::release::LONG;
+use test_support::wait::{eventually, let_time_pass};
+
+const LEASE: &str = "lease.enabled=true";
+/// Puts half of the replicas on each Kubernetes node.
+const SPREAD: &str = "topologySpreadConstraints[0].maxSkew=1,\
+    topologySpreadConstraints[0].topologyKey=kubernetes.io/hostname,\
+    topologySpreadConstraints[0].whenUnsatisfiable=DoNotSchedule,\
+    topologySpreadConstraints[0].labelSelector.matchLabels.app\\.kubernetes\\.io/component=replica";
+/// Makes the replicas of the stopped kubelet the first choice, which is the worst case.
+const PREFERS_LOST: &str = "extraEnv[0].name=REDLEADER_ZONE,extraEnv[0].valueFrom.fieldRef.fieldPath=spec.nodeName,\
+    extraEnv[1].name=REDLEADER_PREFER_ZONE,extraEnv[1].value=node2";
+/// The time that a standby of the same kubelet may add.
+const FOR_EACH_STANDBY: Duration = Duration::from_secs(70);
+
+/// A guard that stops the kubelet, and restarts it when dropped.
+struct StoppedKubelet<'a>(&'a Cluster);
+
+impl<'a> StoppedKubelet<'a> {
+    fn new(cluster: &'a Cluster) -> Self {
+        cluster.part("stop", "kubelet2");
+        Self(cluster)
+    }
+}
+
+impl Drop for StoppedKubelet<'_> {
+    fn drop(&mut self) {
+        self.0.part("start", "kubelet2");
+    }
+}
+
+/// A release whose leader has that kubelet.
+struct Placed<'a> {
+    app: App<'a>,
+    leader: Leader,
+}
+
+fn install<'a>(cluster: &'a Cluster, name: &str, replicas: usize, values: &[&str]) -> Placed<'a> {
+    let count = format!("replicas={replicas}");
+    let app = App::new(cluster, &format!("kubelet-{name}"), &[&[ON_SURVIVOR, SPREAD, &count], values].concat());
+    app.release.install();
+    app.release.settle(replicas);
+
+    let leader = eventually("the leader is on the Kubernetes node", LONG, || {
+        let leader = Leader::of(&app);
+        if leader.pod["spec"]["nodeName"] != LOST {
+            pod::resign(pod::redleader(&leader.name), "5s");
+            return None;
+        }
+        app.release.ready().contains(&leader.name).then_some(leader)
+    });
+    Placed { app, leader }
+}
+
+/// Installs releases with a Service, all at once.
+fn install_all<'a>(cluster: &'a Cluster, setups: &[(&str, usize, &[&str])]) -> Vec<Placed<'a>> {
+    let all = Mutex::new(Vec::new());
+    in_parallel(setups, |(name, replicas, values)| {
+        let placed = install(cluster, name, *replicas, &[&[PREFERS_LOST], *values].concat());
+        placed.app.serving();
+        all.lock().unwrap().push(placed);
+    });
+    all.into_inner().unwrap()
+}
+
+/// Stops the kubelet until every release serves again, and restarts it. `meanwhile` returns the limit of the gap.
+fn assert_recovery(cluster: &Cluster, all: Vec<Placed<'_>>, meanwhile: impl Fn(&Placed<'_>) -> Duration) {
+    let watches = Vec::from_iter(all.iter().map(|placed| EndpointWatch::start(&placed.app.release)));
+    let stopped = StoppedKubelet::new(cluster);
+    let limits = Vec::from_iter(all.iter().map(meanwhile));
+    for Placed { app, leader } in &all {
+        wait_for_answer(app, &[&leader.name]);
+    }
+
+    let successors = Vec::from_iter(all.iter().map(|placed| Leader::of(&placed.app)));
+    drop(stopped);
+    wait_for_node(cluster, "True");
+    // The kubelet reports the status of all its pods every 10 s.
+    in_parallel(&successors, |successor| successor.assert_stays(Duration::from_secs(15)));
+
+    in_parallel(all.into_iter().zip(watches).zip(limits), |((placed, endpoints), limit)| {
+        assert_gap(&placed.app, &endpoints, limit);
+        placed.app.finish();
+    });
+}
+
+pub fn default_mode(cluster: &Cluster) {
+    assert_recovery(cluster, install_all(cluster, &[("default", 2, &[])]), |_| SHORT_GAP);
+}
+
+pub fn other_modes(cluster: &Cluster) {
+    let worker = install(cluster, "worker", 2, &[PREFERS_LOST, "app.port=null,app.readinessProbe=null"]);
+    let all = install_all(
+        cluster,
+        &[
+            ("readiness", 2, &[READINESS]),
+            ("gate", 2, &[GATE]),
+            ("lease-label", 2, &[LEASE, LABEL]),
+            ("lease-readiness", 2, &[LEASE, READINESS]),
+            ("wrapper", 2, &[WRAPPER]),
+            ("proxy", 2, &["proxy.enabled=true"]),
+        ],
+    );
+
+    let stopped = StoppedKubelet::new(cluster);
+    let_time_pass("the kubelet restarts", Duration::from_secs(20));
+    drop(stopped);
+    in_parallel(all.iter().map(|placed| &placed.leader), |leader| leader.assert_stays(SHORT_GAP));
+
+    assert_recovery(cluster, all, |_| SHORT_GAP);
+    worker.leader.assert_stays(Duration::from_secs(1));
+    worker.app.finish();
+}
+
+pub fn complications(cluster: &Cluster) {
+    let setups: [(&str, usize, &[&str]); 5] = [
+        ("deleted", 2, &[LABEL]),
+        ("forced", 2, &[READINESS]),
+        ("shared-label", 4, &[LABEL]),
+        ("shared-lease", 4, &[LABEL, LEASE]),
+        ("shared-gate", 4, &[GATE]),
+    ];
+    assert_recovery(cluster, install_all(cluster, &setups), |Placed { app, leader }| {
+        let flag = match app.release.name.as_str() {
+            "kubelet-deleted" => "--wait=false",
+            "kubelet-forced" => "--force",
+            "kubelet-shared-gate" => return SHORT_GAP + FOR_EACH_STANDBY,
+            _ => return SHORT_GAP,
+        };
+        app.kubectl(&format!("delete pod {} {flag}", leader.name));
+        SHORT_GAP
+    });
+}
+
+pub fn runbook(cluster: &Cluster) {
+    const PAGE: &str = "runbooks/RedleaderLeaderNotReady.md";
+    let on_redis = install(cluster, "runbook-redis", 2, &["mode=readiness,nodes.count=3,lock=job"]);
+    let on_lease = install(cluster, "runbook-lease", 2, &["mode=readiness", LEASE]);
+    let stopped = StoppedKubelet::new(cluster);
+    wait_for_node(cluster, "Unknown");
+
+    in_parallel([(on_redis, "On Redis nodes"), (on_lease, "On a Lease")], |(Placed { app, leader }, heading)| {
+        leader.assert_stays(SHORT_GAP);
+        let steps = format!("LOCK=job POD={}\n{}", leader.name, manual::commands(PAGE, heading));
+        eventually("another replica wins", 3 * LONG, || {
+            manual::run(&app.release, &steps);
+            eventually("the leader steps down", LONG, || pod::report(&leader.pod).filter(|it| !pod::leads(it)));
+            (app.release.next_leader(&[]) != leader.name).then_some(())
+        });
+        wait_for_answer(&app, &[&leader.name]);
+        app.finish();
+    });
+    drop(stopped);
+    wait_for_node(cluster, "True");
+}

@@ -1,0 +1,70 @@
+//! The values and checks that these cases share.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::caller::call;
+use crate::cases::gated::app::App;
+use crate::endpoint_watch::EndpointWatch;
+use crate::pod;
+use crate::release::LONG;
+use test_support::figures::figure;
+use test_support::wait::{eventually, stays_true};
+
+pub const LABEL: &str = "mode=label";
+pub const READINESS: &str = "mode=readiness,publish.label=true";
+pub const GATE: &str = "mode=gate";
+pub const MODES: [(&str, &str); 3] = [("label", LABEL), ("readiness", READINESS), ("gate", GATE)];
+pub const WRAPPER: &str = "wrap.enabled=true,app.command={/web}";
+
+/// The longest time without an endpoint if the leader waits 15 s.
+pub const SHORT_GAP: Duration = Duration::from_secs(30);
+/// The same if it waits one app grace.
+pub const LONG_GAP: Duration = Duration::from_secs(80);
+
+/// A leadership, which can be checked without the API server.
+pub struct Leader {
+    pub name: String,
+    pub pod: Value,
+    token: Value,
+}
+
+impl Leader {
+    pub fn among(pods: &[Value], not: &[&str]) -> Self {
+        let name = pod::wait_next_leader(pods, not);
+        let pod = pod::pod_named(pods, &name).clone();
+        let token = pod::slow_report(&pod).expect("the leader answers")["token"].clone();
+        Self { name, pod, token }
+    }
+
+    pub fn of(app: &App<'_>) -> Self {
+        Self::among(&app.release.pods(), &[])
+    }
+
+    #[track_caller]
+    pub fn assert_stays(&self, time: Duration) {
+        stays_true(&format!("{} keeps its token", self.name), time, || pod::leads_with_token(&self.pod, &self.token));
+    }
+}
+
+/// Waits until a pod that is not in `not` answers the Service.
+#[track_caller]
+pub fn wait_for_answer(app: &App<'_>, not: &[&str]) -> String {
+    let service = app.release.service();
+    let what = format!("another pod of {} serves", app.release.name);
+    eventually(&what, 2 * LONG, || call(&service).filter(|name| !not.contains(&name.as_str())))
+}
+
+/// Asserts that the Service was empty for at most `limit` in total, and never had two ready endpoints.
+#[track_caller]
+pub fn assert_gap(app: &App<'_>, endpoints: &EndpointWatch, limit: Duration) {
+    let name = &app.release.name;
+    let periods = eventually("the watch shows the new endpoint", LONG, || {
+        Some(endpoints.periods_without("ready")).filter(|periods| !periods.contains(&Duration::MAX))
+    });
+    let gap: Duration = periods.iter().sum();
+    figure(name, &format!("the Service was empty for {:.1} s", gap.as_secs_f64()));
+    assert!(!gap.is_zero() && gap <= limit, "{name}: {periods:?}");
+    assert_eq!(endpoints.most_with("ready"), 1, "{name}: the endpoints that were ready together");
+}
