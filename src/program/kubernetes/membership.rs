@@ -44,7 +44,7 @@ impl fmt::Display for Exclusion {
             Self::Terminating | Self::Deleted => f.write_str("the pod is deleted"),
             Self::LabelMissing(label) => write!(f, "the pod lacks the label {label}"),
             Self::RoleMissing => write!(f, "the pod lacks the label {ROLE}={LEADER}"),
-            Self::NotReady(description) => write!(f, "the pod is {description}"),
+            Self::NotReady(description) => write!(f, "the pod is {}", description.trim_end_matches('.')),
         }
     }
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::shared::{GATE, LABEL, LONG_GAP, Leader, READINESS, SHORT_GAP, assert_gap, wait_for_answer};
 use crate::case::in_parallel;
 use crate::cases::gated::app::App;
-use crate::cluster::{ADMIN, Cluster, WEB_2};
+use crate::cluster::{ADMIN, Cluster, NODE};
 use crate::endpoint_watch::EndpointWatch;
 use crate::pod;
 use crate::release::LONG;
@@ -104,9 +104,9 @@ fn remove_label(app: &App<'_>, leader: &str) {
 }
 
 fn elect_copy(app: &App<'_>, leader: &str) {
-    app.kubectl(&format!("debug {leader} --copy-to=copy --set-image=app={WEB_2} --profile=restricted"));
+    app.kubectl(&format!("debug {leader} --copy-to=copy --image={NODE} --profile=restricted -- sleep 600"));
     let copy = eventually("the copy runs", LONG, || {
-        app.release.pod("copy").filter(|copy| pod::condition(copy, "Ready") == Some("True"))
+        app.release.pod("copy").filter(|copy| copy["status"]["containerStatuses"][0]["ready"] == true)
     });
     let listing = ask(app, leader, &["replicas"]);
     assert!(listing.contains("copy: unfit, because the pod lacks the label"), "{listing}");

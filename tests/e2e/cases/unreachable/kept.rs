@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::shared::{LABEL, Leader, MODES, READINESS, SHORT_GAP, WRAPPER};
+use super::shared::{LABEL, Leader, MODES, READINESS, SHORT_GAP, WRAPPER, finish_with_resign};
 use crate::case::in_parallel;
 use crate::cases::api::{COOLDOWN, Outage};
 use crate::cases::gated::app::App;
@@ -27,7 +27,7 @@ pub fn one_failed_probe(cluster: &Cluster) {
 
     leader.assert_stays(SHORT_GAP);
     assert_eq!(app.serving(), leader.name);
-    app.finish();
+    finish_with_resign(app, &leader);
 }
 
 pub fn slow_apps(cluster: &Cluster) {
@@ -58,9 +58,10 @@ fn slow_start(cluster: &Cluster, name: &str, values: &str) {
     app.release.install();
     app.release.settle(2);
 
-    Leader::of(&app).assert_stays(SLOW_PHASE);
+    let leader = Leader::of(&app);
+    leader.assert_stays(SLOW_PHASE);
     app.serving();
-    assert_eq!(app.finish().terms.len(), 1, "{name}");
+    finish_with_resign(app, &leader);
 }
 
 pub fn api_outage(cluster: &Cluster) {
@@ -91,6 +92,6 @@ pub fn api_outage(cluster: &Cluster) {
         // This exceeds the longest wait, which is an app grace and a minute.
         leader.assert_stays(Duration::from_secs(150));
         assert_eq!(app.serving(), leader.name);
-        app.finish();
+        finish_with_resign(app, &leader);
     });
 }

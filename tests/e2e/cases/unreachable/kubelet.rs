@@ -3,7 +3,9 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::shared::{GATE, LABEL, Leader, READINESS, SHORT_GAP, WRAPPER, assert_gap, wait_for_answer};
+use super::shared::{
+    GATE, LABEL, Leader, READINESS, SHORT_GAP, WRAPPER, assert_gap, finish_with_resign, wait_for_answer,
+};
 use crate::case::in_parallel;
 use crate::cases::events::{LOST, ON_SURVIVOR, wait_for_node};
 use crate::cases::gated::app::App;
@@ -121,8 +123,7 @@ pub fn other_modes(cluster: &Cluster) {
     in_parallel(all.iter().map(|placed| &placed.leader), |leader| leader.assert_stays(SHORT_GAP));
 
     assert_recovery(cluster, all, |_| SHORT_GAP);
-    worker.leader.assert_stays(Duration::from_secs(1));
-    worker.app.finish();
+    finish_with_resign(worker.app, &worker.leader);
 }
 
 pub fn complications(cluster: &Cluster) {

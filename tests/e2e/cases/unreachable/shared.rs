@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::caller::call;
+use crate::cases::api::COOLDOWN;
 use crate::cases::gated::app::App;
 use crate::endpoint_watch::EndpointWatch;
 use crate::pod;
@@ -67,4 +68,13 @@ pub fn assert_gap(app: &App<'_>, endpoints: &EndpointWatch, limit: Duration) {
     figure(name, &format!("the Service was empty for {:.1} s", gap.as_secs_f64()));
     assert!(!gap.is_zero() && gap <= limit, "{name}: {periods:?}");
     assert_eq!(endpoints.most_with("ready"), 1, "{name}: the endpoints that were ready together");
+}
+
+/// Shows that a standby could have taken over from a leader that has kept its lock, and removes the release.
+#[track_caller]
+pub fn finish_with_resign(app: App<'_>, leader: &Leader) {
+    assert!(pod::leads_with_token(&leader.pod, &leader.token), "{} has lost its token", leader.name);
+    pod::resign(pod::redleader(&leader.name), COOLDOWN);
+    app.release.next_leader(&[&leader.name]);
+    app.finish();
 }
