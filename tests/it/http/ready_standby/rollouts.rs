@@ -97,8 +97,6 @@ fn a_rollout_skips_a_revision_whose_user_may_not_write() {
     let _new = reader.env("REDLEADER_REDIS_PASSWORD", "secret").start();
 
     old.wait_elected(2, LONG);
-    if test_support::scale() == test_support::Scale::Soak {
-        stays_true("the next handover waits for a minute", SERVES * 3 / 2, || old.leads());
-    }
+    stays_true("the next handover waits for a minute", SERVES * 3 / 2, || old.leads());
     assert_eq!(old.wait_for_message("rollouts skip a revision", 1, SLOW).text("revision"), "new");
 }
