@@ -1,7 +1,7 @@
 //! Publishes leadership to Kubernetes as a pod label, a pod condition, a mirror Lease and Events, and clears the stale
 //! state of a previous leader.
 //!
-//! The publishers read a watch channel and run on the HTTP thread, so a slow or unavailable API server delays no extend.
+//! The publishers read a watch channel and run on the HTTP thread, so an unavailable API server delays no extend.
 //! Each publisher sends only the latest state, applies a timeout to each request, and retries indefinitely. A confirmed
 //! state is not sent again, so in steady state the only load on the API server is one watch on the replica's own pod.
 //!

@@ -1,4 +1,4 @@
-//! Blocks one thread of a process with strace, while its other threads keep running. This needs root.
+//! Blocks, observes or fails the system calls of a running process with strace. This needs root.
 
 use std::fs;
 use std::process::Command;
@@ -39,4 +39,14 @@ pub fn block_thread(thread: u32, duration: Duration) -> Process {
         fs::read_to_string(&trace).unwrap().contains("epoll_").then_some(())
     });
     tracer
+}
+
+/// Prints the files that a process opens. Unless `has_sock_diag`, it cannot create sockets, which includes netlink's.
+pub fn trace_detection(pid: u32, has_sock_diag: bool) -> Process {
+    let mut strace = Command::new("strace");
+    strace.args(["-f", "--trace=openat,socket", "-p", &pid.to_string()]);
+    if !has_sock_diag {
+        strace.arg("--inject=socket:error=EAFNOSUPPORT");
+    }
+    Process::start("strace", strace)
 }

@@ -35,6 +35,9 @@ impl Binaries {
     }
 }
 
+/// These cannot be used with CMD. `ready_standby` gives them to the last release and to this build.
+const SIDECAR_FLAGS: [&str; 3] = ["--app-readiness-probe", "--app-startup-probe", "--revision"];
+
 /// Returns true if a subcommand accepts these flags, even hidden ones. `--help` keeps the subcommand from running.
 fn accepts_flags(binary: &Path, command: &str, flags: &[&str]) -> bool {
     let switches = [
@@ -543,6 +546,7 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
                 || APP_FLAGS.contains(&flag)
                 || flag == LIVENESS_CHECK
                 || FAILURE_FLAGS.contains(&flag)
+                || SIDECAR_FLAGS.contains(&flag)
                 || PROXY_FLAGS.contains(&flag)
                 || LATER_PROXY_FLAGS.iter().any(|[name, _]| *name == flag)
                 || LEASE_FLAGS.contains(&flag)

@@ -94,10 +94,11 @@ fn shared_flags(command: &str) -> BTreeSet<String> {
     const ENDPOINTS: &str = "--listen --control";
     const CHECKED: &str = "--renew-every --grace --kube-label --kube-condition --kube-events --kube-deletion-cost \
                            --kube-lease --priority --prefer-zone --zone --proxy --peer-address";
+    const SERVICE: &str = "--kube-service-selector";
     let groups: &[&str] = match command {
-        "status" => &[NODES, LOCK, CLUSTER, ENDPOINTS],
+        "status" => &[NODES, LOCK, CLUSTER, ENDPOINTS, SERVICE],
         "replicas" | "wait" => &[NODES, LOCK, CLUSTER],
-        "doctor" => &[NODES, LOCK, CLUSTER, POD, CHECKED, ENDPOINTS],
+        "doctor" => &[NODES, LOCK, CLUSTER, POD, CHECKED, ENDPOINTS, SERVICE],
         "release-lock" => &[NODES, LOCK, CLUSTER, POD, "--identity --log-level --log-format"],
         "label-leader" => &[CLUSTER],
         "resign" | "drain" => &[ENDPOINTS],

@@ -213,19 +213,21 @@ fn after_random_failures_a_replica_that_passes_its_check_leads() {
     random_failures(Check::File);
 }
 
-/// gVisor lists sockets in random order. Its tables are imitated with files, since the tests cannot run it.
+/// gVisor lacks sock_diag, and lists sockets in random order. Both are imitated, since the tests cannot run it.
 #[test]
 #[ignore = "needs root: make test"]
-fn a_listener_after_a_connection_in_the_socket_table_is_found_as_root() {
+fn a_listener_after_a_connection_in_the_socket_table_is_found_with_strace_as_root() {
     let (nodes, tables) = (Servers::start(1), TempDir::new());
     let row = |port: &str, state: &str| format!("0: 0100007F:{port} 00000000:0000 {state} 0:0 0:0 0 0 0 1\n");
-    tables.write("tcp", &format!("header\n{}{}", row("9C40", "01"), row("1F90", "0A")));
+    tables.write("tcp", &format!("header\n{}{}", row("9C40", "01"), row("0002", "0A")));
     tables.write("udp", "header\n");
     let mount = format!("mount --bind {} /proc/$$/net && exec \"$0\" \"$@\"", tables.path().display());
-    let options = ReplicaOptions::new("unordered", "a", &nodes.urls()).args(["--app-detect", "8080"]);
+    let options = ReplicaOptions::new("unordered", "a", &nodes.urls()).args(["--app-detect", "2"]);
     let replica = after_setup(options, &format!("exec unshare --mount sh -c '{mount}' \"$PROGRAM\" \"$@\"")).start();
-    let line = replica.wait_for_log("a detection", PATIENCE, |line| line.message().ends_with("detected"));
-    assert_eq!(line.message(), "app detected");
+    replica.wait_for_message("app not detected", 1, PATIENCE);
+
+    let _tracer = test_support::strace::trace_detection(replica.pid(), false);
+    replica.wait_for_message("app detected", 1, PATIENCE);
 }
 
 #[test]

@@ -180,10 +180,13 @@ fn a_standby_of_the_last_release_is_never_ready_before_0_8_0_and_reads_the_new_r
 fn a_sidecar_of_the_last_release_takes_the_lock_and_hands_it_back() {
     let nodes = Servers::start(1);
     let [own, other] = [(); 2].map(|()| App::start(&["/ready"]));
-    let new = own.sidecar(&nodes, "new").start();
+    let sidecar = |app: &App, name| {
+        app.sidecar(&nodes, name).args(["--revision", name, "--app-startup-probe", &app.probe("/ready", 0)])
+    };
+    let new = sidecar(&own, "new").start();
     new.wait_elected(1, SLOW);
     let binary = Released::newest().binary().expect("scripts/build-binaries has built it");
-    let old = other.sidecar(&nodes, "old").binary(binary).start();
+    let old = sidecar(&other, "old").binary(binary).start();
 
     own.pass(&[]);
     old.wait_elected(1, SLOW);

@@ -1,5 +1,5 @@
-//! Asks the kernel for the listeners of a socket table, as `ss --listening` does. This needs no privileges, and its cost
-//! does not depend on the number of connections. sock_diag(7) and netlink(7) describe the messages.
+//! Asks the kernel for the listeners of a socket table, as `ss --listening` does. This needs no privileges, and its
+//! cost does not depend on the number of connections. sock_diag(7) and netlink(7) describe the messages.
 
 use std::io;
 use std::net::SocketAddr;

@@ -31,7 +31,8 @@ fn ask(app: &App<'_>, pod: &str, words: &[&str]) -> String {
 fn deny_label(app: &App<'_>, pod: &str) {
     let name = &app.release.name;
     let rule = json!({
-        "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["UPDATE"], "resourceNames": [pod],
+        "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["UPDATE"],
+        "resourceNames": [pod],
     });
     let validation =
         json!({"expression": format!("object.metadata.labels['{}'] != 'leader'", pod::ROLE), "message": DENIAL});

@@ -14,7 +14,7 @@ fn a_broken_revision_that_wins_hands_over_within_its_app_grace() {
     let working = App::start(&["/ready"]);
     let unready = App::start(&[]);
     let closed = test_support::Port::claim();
-    let closed_port = closed.address().rsplit(':').next().unwrap().to_owned();
+    let closed_port = closed.number().to_string();
     let old = working.sidecar(&nodes, "old").args(["--revision=old"]).start();
     old.wait_elected(1, SLOW);
 

@@ -1,8 +1,7 @@
 //! The demands of app detection and of handovers on DNS and on the kernel.
 
-use std::process::Command;
-
-use test_support::{Process, TempDir, binary_with_hosts};
+use test_support::strace::trace_detection;
+use test_support::{TempDir, binary_with_hosts};
 
 use super::*;
 
@@ -27,19 +26,17 @@ fn a_leader_hands_over_although_the_name_of_its_redis_node_no_longer_resolves_as
 #[ignore = "needs root: make test"]
 fn detection_reads_the_tcp_table_only_if_sock_diag_fails_with_strace_as_root() {
     let nodes = Servers::start(1);
-    for (fault, reads_table) in [(None, false), (Some("--inject=socket:error=EAFNOSUPPORT"), true)] {
+    for has_sock_diag in [true, false] {
         let app = TcpListener::bind("127.0.0.1:0").unwrap();
         let detect = format!("--app-detect={}", app.local_addr().unwrap().port());
         let options = ReplicaOptions::new("detected", "a", &nodes.urls());
         let replica = options.args([&detect, "--app-ready-every=100ms"]).start();
         replica.wait_for_message("app detected", 1, SLOW);
 
-        let mut strace = Command::new("strace");
-        strace.args(["-f", "--trace=openat,socket", "-p", &replica.pid().to_string()]).args(fault);
-        let tracer = Process::start("strace", strace);
+        let tracer = trace_detection(replica.pid(), has_sock_diag);
         let opened = |path: &str| tracer.stderr().iter().filter(|line| line.text.contains(path)).count();
         eventually("three detections have begun", SLOW, || (opened("/proc/self/fd") >= 3).then_some(()));
-        assert_eq!(opened("/proc/self/net/tcp") > 0, reads_table);
+        assert_eq!(opened("/proc/self/net/tcp") == 0, has_sock_diag);
         assert!(replica.logged("app not detected").is_empty());
 
         drop(app);
