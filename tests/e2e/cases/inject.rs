@@ -99,7 +99,8 @@ pub const CASES: &[Case] = &[
         "inject-helm-plugin",
         helm::briefly,
         "Helm 4 shows the plugin's errors, adopts and tests a release, and rolls back without a second instance",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "inject-helm-4",
         |cluster| helm::in_full(cluster, "inject-helm-4", Helm::Four),

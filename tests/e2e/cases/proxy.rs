@@ -103,8 +103,10 @@ pub const CASES: &[Case] = &[
         "proxy-exit-on-failure",
         crash::in_mode_label,
         "a wrapper whose server crashes leaves both Services before it exits, so only requests in flight fail",
-    ),
-    Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most two requests"),
+    )
+    .soak_only(),
+    Case::new("proxy-tcp", handovers::tcp, "a handover on a `tcp` port costs a caller at most two requests")
+    .soak_only(),
     Case::new(
         "proxy-late-successor",
         handovers::late_successor,

@@ -89,7 +89,7 @@ pub fn upgrade(cluster: &Cluster) {
     let cost = json!({"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "1000"}}});
     cluster.patch(&release.pod_path(&release.settle(3)), &cost);
     assert_one_handover(&mut release, "an upgrade that restarts the Redis nodes", |release| {
-        must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE)], &[]));
+        must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE), "nodes.podAnnotations.restart=now"], &[]));
         manual::run(release, WAIT_FOR_NODES);
     });
     release.uninstall();
