@@ -158,7 +158,7 @@ impl Publishing {
         OwnPod { port: listen_port, ..self.own_pod.clone() }
     }
 
-    /// Returns a view of the pod's place in its Service, or `None` without `--kube-service-selector`.
+    /// Returns a view of the pod's membership in its Service, or `None` without `--kube-service-selector`.
     pub(crate) fn service(&self) -> Option<ServiceView> {
         self.service.clone()
     }

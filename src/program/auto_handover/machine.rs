@@ -41,9 +41,9 @@ const MIN_READY_WAIT: Duration = Duration::from_secs(30);
 /// The factor by which a suspect leader waits longer, so that a fault of all pods moves the lock rarely.
 const SUSPECT_FACTOR: u32 = 10;
 
-/// The experience of this process with its Service.
+/// The past membership of this process in its Service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Record {
+enum ServiceHistory {
     Untried,
     /// It has given up the lock without ever having been in the Service, so its revision may be at fault.
     NeverEntered,
@@ -52,7 +52,7 @@ enum Record {
 
 /// A handover after which no holder has been seen yet.
 #[derive(Debug)]
-struct Unfinished {
+struct PendingHandover {
     cause: Cause,
     /// The successor's revision.
     revision: Option<String>,
@@ -66,11 +66,11 @@ pub(super) struct Machine {
     next_listing: Moment,
     /// The number of consecutive listings that called for a handover in a rollout, but lacked an answer.
     incomplete_listings: u32,
-    unfinished: Option<Unfinished>,
+    pending: Option<PendingHandover>,
     /// The number of times in a row that the lock has come straight back to this unreachable replica.
     returns: u32,
     suspicion: Option<Suspicion>,
-    record: Record,
+    history: ServiceHistory,
     skipped: SkippedRevisions,
     events: Vec<Event>,
 }
@@ -83,10 +83,10 @@ impl Machine {
             term: None,
             next_listing: Moment::default(),
             incomplete_listings: 0,
-            unfinished: None,
+            pending: None,
             returns: 0,
             suspicion: None,
-            record: Record::Untried,
+            history: ServiceHistory::Untried,
             skipped: SkippedRevisions::default(),
             events: Vec::new(),
         }
@@ -98,7 +98,7 @@ impl Machine {
         self.follow_holder();
 
         if self.situation.is_in_service() {
-            self.record = Record::Entered;
+            self.history = ServiceHistory::Entered;
             self.returns = 0;
             if self.outage().is_some_and(|outage| outage.confirmation != Confirmation::Awaited) {
                 self.events.push(Event::Reachable);
@@ -120,7 +120,7 @@ impl Machine {
             }
             Holder::Other(_) => {
                 self.term = None;
-                self.unfinished = None;
+                self.pending = None;
                 self.returns = 0;
             }
             Holder::Unknown => self.term = None,
@@ -129,9 +129,9 @@ impl Machine {
 
     /// Delays the repetition of a handover that no other replica has completed.
     fn note_return(&mut self) {
-        match self.unfinished.take() {
-            Some(Unfinished { cause: Cause::Unreachable, .. }) => self.returns = self.returns.saturating_add(1),
-            Some(Unfinished { cause: Cause::Rollout | Cause::AppBroken, revision: Some(revision) }) => {
+        match self.pending.take() {
+            Some(PendingHandover { cause: Cause::Unreachable, .. }) => self.returns = self.returns.saturating_add(1),
+            Some(PendingHandover { cause: Cause::Rollout | Cause::AppBroken, revision: Some(revision) }) => {
                 self.events.push(self.skipped.pause(revision, self.situation.now));
             }
             Some(_) | None => {}
@@ -200,7 +200,8 @@ impl Machine {
             self.become_suspect();
         }
 
-        self.unfinished = Some(Unfinished { cause, revision: successor.and_then(|standby| standby.revision.clone()) });
+        self.pending =
+            Some(PendingHandover { cause, revision: successor.and_then(|standby| standby.revision.clone()) });
         Some(Handover { to: successor.and_then(identity), cause })
     }
 
@@ -249,7 +250,7 @@ impl Machine {
         }
 
         // Taking the oldest suspect first gives each its turn.
-        let doubts_revision = cause == Cause::Unreachable && self.record != Record::Entered;
+        let doubts_revision = cause == Cause::Unreachable && self.history != ServiceHistory::Entered;
         standbys.sort_by_key(|standby| {
             let suspicion = standby.reachability.suspect_for_ms.map(Reverse);
             (suspicion, doubts_revision && has_own_revision(standby), standby.rank())
@@ -276,10 +277,10 @@ impl Machine {
 
     fn become_suspect(&mut self) {
         self.suspicion = self.situation.fault().map(|fault| Suspicion::new(fault, self.situation.now));
-        if self.record == Record::Untried
+        if self.history == ServiceHistory::Untried
             && let Some(revision) = &self.rules.revision
         {
-            self.record = Record::NeverEntered;
+            self.history = ServiceHistory::NeverEntered;
             self.events.push(skipped_revisions::blocked_by("this replica", revision));
         }
     }
@@ -293,7 +294,7 @@ impl Machine {
         let suspect_for = self.suspicion.as_ref().map(|suspicion| self.situation.now.since(suspicion.since));
         // A terminating pod still blocks, because the others of its revision may be deleted a moment later.
         let is_deleted = self.situation.exclusion() == Some(&Exclusion::Deleted);
-        let blocks_rollout = self.record == Record::NeverEntered && !is_deleted;
+        let blocks_rollout = self.history == ServiceHistory::NeverEntered && !is_deleted;
         Reachability { unfit, suspect_for_ms: suspect_for.map(millis), blocks_rollout }
     }
 

@@ -49,7 +49,7 @@ impl fmt::Display for Exclusion {
     }
 }
 
-/// A pod's place in its Service.
+/// A pod's membership in its Service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Membership {
     /// The reason why the pod is not in the Service, or `None` if it is.

@@ -31,7 +31,7 @@ impl ServiceView {
         Self { selector, latest: pod.subscribe(), pod, label, condition, deleted_at: None }
     }
 
-    /// Returns the pod's place in the Service, or `None` while that is unknown.
+    /// Returns the pod's membership in the Service, or `None` while that is unknown.
     pub(crate) fn membership(&mut self, now: Moment) -> Option<Membership> {
         let latest = self.latest.borrow_and_update();
         if self.pod.is_gone() {

@@ -53,7 +53,7 @@ pub(crate) struct Situation {
     pub(crate) app: AppCondition,
     /// True if a check or a proxied port shows that the app does not serve.
     pub(crate) has_app_fault: bool,
-    /// The pod's place in its Service, if the selector and the pod are known.
+    /// The pod's membership in its Service, if the selector and the pod are known.
     pub(crate) pod: Option<Membership>,
     pub(crate) api_unavailable_at: Option<Moment>,
 }
