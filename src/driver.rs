@@ -13,6 +13,7 @@ pub mod watch;
 pub mod history;
 pub mod observer;
 mod description;
+mod unready;
 mod log;
 pub(crate) mod promise;
 mod flapping;

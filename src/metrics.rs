@@ -124,6 +124,16 @@ impl Metrics {
         dropped.inc_by(lines.saturating_sub(dropped.get()));
     }
 
+    /// Records whether the replica has a known reason for being unready.
+    pub fn set_unready(&self, is_unready: bool) {
+        self.0.counts.unready.with_label_values(&[self.0.lock.as_str()]).set(one_if(is_unready));
+    }
+
+    /// Counts an automatic handover.
+    pub fn auto_handover(&self, cause: HandoverCause) {
+        self.0.counts.auto_handovers.with_label_values(&[self.0.lock.as_str(), cause.as_str()]).inc();
+    }
+
     /// Counts a failed write of the leadership file.
     pub fn leadership_file_error(&self) {
         self.0.counts.leadership_file_errors.with_label_values(&[self.0.lock.as_str()]).inc();
@@ -252,6 +262,18 @@ labels! {
     }
 }
 
+labels! {
+    /// The cause of an automatic handover, in the metrics and the log.
+    pub enum HandoverCause {
+        /// The leader's app is missing or fails its probe.
+        AppUnready = "app-unready",
+        /// The leader's pod is not in the Service.
+        Unreachable = "unreachable",
+        /// A rollout waits for a standby of another revision to lead.
+        Rollout = "rollout",
+    }
+}
+
 /// The largest event loop lag in the current and the previous minute. Scrapes do not reset it, so every scraper sees
 /// it.
 #[derive(Debug, Default)]
@@ -290,6 +312,7 @@ impl Lag {
 struct Counts {
     transitions: IntCounterVec,
     stepdowns: IntCounterVec,
+    auto_handovers: IntCounterVec,
     acquire_attempts: IntCounterVec,
     extend_attempts: IntCounterVec,
     release_attempts: IntCounterVec,
@@ -304,6 +327,8 @@ struct Counts {
     publish_errors: IntCounterVec,
     /// Updated from the log's own count at each scrape.
     log_lines_dropped: IntCounterVec,
+    /// Set at each scrape.
+    unready: GaugeVec,
     /// Set once.
     higher_priorities: GaugeVec,
     /// Set once.
@@ -317,6 +342,7 @@ impl Counts {
         Ok(Self {
             transitions: counter(registry, definition::TRANSITIONS)?,
             stepdowns: counter(registry, definition::STEPDOWNS)?,
+            auto_handovers: counter(registry, definition::AUTO_HANDOVERS)?,
             acquire_attempts: counter(registry, definition::ACQUIRE_ATTEMPTS)?,
             extend_attempts: counter(registry, definition::EXTEND_ATTEMPTS)?,
             release_attempts: counter(registry, definition::RELEASE_ATTEMPTS)?,
@@ -330,6 +356,7 @@ impl Counts {
             leadership_file_errors: counter(registry, definition::LEADERSHIP_FILE_ERRORS)?,
             log_lines_dropped: counter(registry, definition::LOG_LINES_DROPPED)?,
             publish_errors: counter(registry, definition::PUBLISH_ERRORS)?,
+            unready: gauge(registry, definition::UNREADY)?,
             higher_priorities: gauge(registry, definition::HIGHER_PRIORITIES)?,
             node_timeout: gauge(registry, definition::NODE_TIMEOUT)?,
             publish_pending: gauge(registry, definition::PUBLISH_PENDING)?,
@@ -341,10 +368,14 @@ impl Counts {
         for event in Transition::ALL {
             self.transitions.with_label_values(&[lock, event.as_str()]);
         }
+        self.unready.with_label_values(&[lock]);
         self.higher_priorities.with_label_values(&[lock]);
         self.node_timeout.with_label_values(&[lock]);
         for reason in StepDown::ALL {
             self.stepdowns.with_label_values(&[lock, reason.as_str()]);
+        }
+        for cause in HandoverCause::ALL {
+            self.auto_handovers.with_label_values(&[lock, cause.as_str()]);
         }
         for outcome in AcquireOutcome::ALL {
             self.acquire_attempts.with_label_values(&[lock, outcome.as_str()]);

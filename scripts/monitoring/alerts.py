@@ -2,9 +2,9 @@
 
 from dataclasses import dataclass
 
-from promql import LOCK, REDIS, merged, per_lock, rises
-from records import (ALL, ALL_NODES, ELECTIONS, LATE_EXTENDS, LEADERS, LEADING, LED, READY, SIGNALS, SPARE, STARTED,
-                     fresh)
+from promql import LOCK, REDIS, REPLICA, merged, per_lock, rises
+from records import (ALL, ALL_NODES, BEGAN, ELECTIONS, LATE_EXTENDS, LEADER_READY, LEADERS, LEADING, LED, READY,
+                     SIGNALS, SPARE, STARTED, fresh)
 from states import NO_LEADER, NO_REPLICAS, OTHER_ELECTOR, TWO_LEADERS, above_quorum, in_state
 
 
@@ -44,6 +44,8 @@ PER_NODE, PER_POD = "cluster, namespace, node", "cluster, namespace, pod"
 HELD_ELSEWHERE = per_lock(in_state(OTHER_ELECTOR, SIGNALS))
 STARTED_PODS = STARTED + '{pod!=""}'
 MISMATCH = "redleader_list_mismatch"
+UNREADY = "redleader_unready"
+STANDBYS = "redleader_is_leader == 0"
 
 
 def publish_errors(window: str) -> str:
@@ -61,14 +63,38 @@ def app_failures(window: str) -> str:
     """Counts the step-downs that the app caused. Without the proxy, a command that exits may be a periodic job."""
     failed = ALL.lock("stepdowns_total", 'reason=~"app-unhealthy|hook-failed"')
     exited = ALL.lock("stepdowns_total", 'reason="child-exited"')
-    either = f"\n  {failed}\n  or {exited} and ignoring (reason) redleader_proxy_connections\n"
+    handed_over = ALL.lock("automatic_handovers_total", 'cause="app-unready"')
+    either = f"\n  {failed}\n  or {handed_over}\n  or {exited} and ignoring (reason) redleader_proxy_connections\n"
     # The chart rejects additional labels that a rule groups by, so `by (reason)` could break a user's values.
-    failures = merged("lock", f"sum without (reason) ({either})")
+    failures = merged("lock", f"sum without (reason, cause) ({either})")
     return per_lock(f"{rises(failures, window)} and {failures}", "sum")
 
 
 def restarts(window: str, started: str = STARTED) -> str:
     return rises(merged("lock", started), window)
+
+
+def unready_leader_pod() -> str:
+    """Returns the leader's pod if it is neither Ready nor new."""
+    return (f"count by ({LOCK}, pod) ({LEADING})\nand on ({PER_POD}) {READY} == 0\n"
+            f"and on ({PER_POD}) (max_over_time({READY}[15m]) == 1 or {READY} offset 15m)")
+
+
+def lock_without_ready_leader() -> str:
+    """Returns the locks whose leaders are all unready, unless `unready_leader_pod` reports the whole outage."""
+    # The second part bridges a crash loop's back-off, in which no replica campaigns.
+    outage = (f"max_over_time({LEADER_READY}[1m]) == 0\n"
+              f"  or last_over_time({LEADER_READY}[10m]) == 0 and on ({LOCK}) {per_lock(UNREADY, 'min')} == 1")
+
+    new_pods = f"max_over_time({READY}[15m]) == 0 unless {READY} offset 15m"
+    new_apps = (f"min by ({REPLICA}) (min_over_time({UNREADY}[15m])) == 1\n"
+                f"    unless on ({REPLICA}) {UNREADY} offset 15m")
+    established = f"redleader_is_leader\n  unless on ({PER_POD}) ({new_pods})\n  unless on ({REPLICA}) ({new_apps})"
+
+    began = per_lock(BEGAN, "max")
+    has_not_moved = f"{began} < time() - 900\n  or {began} <= on ({LOCK}) max_over_time({LEADER_READY}[15m])"
+    return (f"{per_lock(outage)}\nand on ({LOCK}) ({established})\n"
+            f"unless on ({LOCK}) ({unready_leader_pod()}\nand on ({LOCK}) ({has_not_moved}))")
 
 
 def colocated_nodes() -> str:
@@ -182,7 +208,7 @@ ALERTS = (
         name="RedleaderNodeDown",
         expr=f"count by ({PER_NODE}) (max by ({PER_NODE}, pod, instance) (redleader_node_up == 0))",
         wait="10m",
-        summary=f"{NODE} is unavailable",
+        summary=f"{NODE} is unavailable to {VALUE} of the replicas",
         description=f"{NODE} has been unavailable to {VALUE} of the replicas{IN_NAMESPACE} for ten minutes. Run "
                     "`redleader doctor` on such a replica for the reason. " + by_backend(
                         "These replicas cannot lead. Check the API server and their RBAC permissions.",
@@ -258,16 +284,34 @@ ALERTS = (
                     "and check the leader's app with `redleader status`.",
     ),
     Alert(
-        comment="A pod that has never been Ready gets 15 minutes, because the app's image may still be pulled.",
+        comment="The series without `pod` lasts while the lock moves between unready leaders, and covers a Ready pod "
+                "that does not serve. Pods that have never been ready get 15 minutes, because the app's image may "
+                "still be pulled.",
         name="RedleaderLeaderNotReady",
-        expr=f"count by ({LOCK}, pod) ({LEADING})\nand on ({PER_POD}) {READY} == 0\n"
-             f"and on ({PER_POD}) (max_over_time({READY}[15m]) == 1 or {READY} offset 15m)",
+        expr=f"{unready_leader_pod()}\nor {lock_without_ready_leader()}",
         wait="2m",
         severity="critical",
         summary=f"The leader of {NAME} is not Ready",
-        description=f"Pod {POD}{IN_NAMESPACE} has led {NAME} for two minutes without being Ready. No Service sends it "
+        description="{{ if $labels.pod }}"
+                    f"Pod {POD}{IN_NAMESPACE} has led {NAME} for two minutes without being Ready. No Service sends it "
                     "requests, and no other pod may do its work. Find the failing probe with `kubectl describe pod`. "
-                    "To hand over, run `redleader resign --for 10m` in the pod.",
+                    "To hand over, run `redleader resign --for 10m` in the pod."
+                    "{{ else }}"
+                    f"For over two minutes, no leader of {FULL_NAME} has been ready, because its app fails or its pod "
+                    "is not in the Service. Get each replica's reason from its status page or with `redleader "
+                    "replicas`, and read the app's log."
+                    "{{ end }}",
+    ),
+    Alert(
+        comment="A standby counts as ready unless it knows better, so wrappers and earlier releases raise nothing. The "
+                "wait allows for a rollout that pulls a large image.",
+        name="RedleaderNoReadyStandby",
+        expr=f"{per_lock(STANDBYS)}\nunless on ({LOCK}) ({STANDBYS} unless {UNREADY} == 1)",
+        wait="15m",
+        summary=f"No standby of {NAME} is ready",
+        description=f"For 15 minutes, no standby of {FULL_NAME} has been ready, so the leader's next failure is an "
+                    "outage. A rollout may be stuck. Get each standby's reason from its status page or with "
+                    "`redleader replicas`.",
     ),
     Alert(
         comment="The clock margin is 10 % by default, and 1 % is a hundred times the error of a healthy clock. A Lease "

@@ -3,9 +3,9 @@
 from grafana import (Json, Panel, Queries, Visual, bars, dashboard, label_variable, mappings, override, stat,
                      thresholds, timeline, visualize)
 from promql import LOCK, Scope, counted_elections, elections, growth, mean_rate, per_lock, relabel, rises, total
-from states import (BACKEND_STATES, HEALTHY, LEADER, LEADER_NOT_SCRAPED, LOCK_STATES, NO_LEADER, NO_REPLICAS,
-                    OTHER_ELECTOR, TWO_LEADERS, UNKNOWN, WARNING, LockState, backend_state, in_state, latest,
-                    lock_state, raw_signals, worst_lock_state)
+from states import (BACKEND_STATES, HEALTHY, LEADER, LEADER_NOT_READY, LEADER_NOT_SCRAPED, LOCK_STATES, NO_LEADER,
+                    NO_REPLICAS, OTHER_ELECTOR, TWO_LEADERS, UNKNOWN, WARNING, LockState, backend_state, in_state,
+                    latest, lock_state, raw_signals, worst_lock_state)
 
 ALL = Scope(('cluster=~"$cluster"', 'job=~"$job"', 'namespace=~"$namespace"'), ('lock=~"$lock"',))
 SIGNALS = raw_signals(ALL)
@@ -22,21 +22,24 @@ def count(panel: Panel, locks: str, colour: str, zero: str = HEALTHY) -> Visual:
     return stat(panel, {"locks": query}, colours=thresholds(UNKNOWN, (0, zero), (1, colour)))
 
 
-def count_in(panel_id: int, title: str, description: str, *states: LockState) -> Visual:
+def count_in(panel_id: int, title: str, description: str, *states: LockState, width: int = 3) -> Visual:
     locks = "\nor ".join(in_state(state, SIGNALS) for state in states)
-    return count(Panel(panel_id, title, 4, 4, description), locks, states[0].colour)
+    return count(Panel(panel_id, title, width, 4, description), locks, states[0].colour)
 
 
 def counts() -> list[Visual]:
     healthy = max(state.code for state in BACKEND_STATES if state.colour == HEALTHY)
     return [
-        count(Panel(2, "Locks", 4, 4, "Locks that a replica reported within the last day."), SIGNALS.known, "text",
+        count(Panel(2, "Locks", 3, 4, "Locks that a replica reported within the last day."), SIGNALS.known, "text",
               zero=UNKNOWN),
         count_in(4, TWO_LEADERS.text, "Locks with two simultaneous leaders. A handover does not count.", TWO_LEADERS),
         count_in(3, NO_LEADER.text, "Locks whose replicas neither lead nor observe a holder.", NO_LEADER),
+        count_in(13, LEADER_NOT_READY.text, "Locks whose leader has a failing app, or is not in the Service.",
+                 LEADER_NOT_READY, width=4),
         count_in(11, "Unknown", "Locks whose leader is not scraped, or whose replicas are all gone.",
                  LEADER_NOT_SCRAPED, NO_REPLICAS),
-        count_in(12, OTHER_ELECTOR.text, "Locks whose holder is not redleader, as during a migration.", OTHER_ELECTOR),
+        count_in(12, OTHER_ELECTOR.text, "Locks whose holder is not redleader, as during a migration.", OTHER_ELECTOR,
+                 width=4),
         count(Panel(5, "Unhealthy backend", 4, 4, "Locks with a Redis node or Lease that is unavailable or in "
                     "quarantine."), f"({backend_state(ALL)}) > {healthy}", WARNING),
     ]
@@ -104,13 +107,14 @@ def history() -> list[Visual]:
     elected = growth("lock", ALL.lock("transitions_total", 'event="elected"'))
     down = ALL.of_lock(f"min_over_time({ALL.replica('node_up')}[$__interval])", "$__interval")
     return [
-        timeline(Panel(8, "Locks without exactly one leader", 24, 10, "The worst state of each lock in each step. A "
-                       "row is blank while its lock has one leader."),
+        timeline(Panel(8, "Locks without one ready leader", 24, 10, "The worst state of each lock in each step. A "
+                       "row is blank while its lock has one ready leader."),
                  by_path(f"({worst_lock_state(ALL)}) != {LEADER.code}"), LOCK_STATES, empty="None reported"),
-        bars(Panel(9, "Elections", 12, 8, "The ten locks with the most elections in each step."),
-             by_path(f"topk(10, {elections(rises(token, '$__interval'), elected)} > 0)"), HEALTHY),
-        bars(Panel(10, "Backend outages", 12, 8, "The number of replicas that cannot reach a Redis node or a Lease."),
-             by_path(total("cluster, namespace, node", f"1 - ({down})") + " > 0", "node"), WARNING),
+        bars(Panel(9, "Elections", 24, 7, "The ten locks with the most elections in each step."),
+             by_path(f"topk(10, {elections(rises(token, '$__interval'), elected)} > 0)"), HEALTHY, ranked_by="sum"),
+        bars(Panel(10, "Backend outages", 24, 7, "The number of replicas that cannot reach a Redis node or a Lease."),
+             by_path(total("cluster, namespace, node", f"1 - ({down})") + " > 0", "node"), WARNING,
+             ranked_by="max"),
     ]
 
 

@@ -106,22 +106,35 @@ def lines(panel: Panel, queries: Queries, *, unit: str, empty: str = "Not report
     return visualize(panel, "timeseries", queries, config, GRAPH_OPTIONS, overrides=overrides, interval=interval)
 
 
-def bars(panel: Panel, queries: Queries, colour: str, *, unit: str = "short", overrides: Sequence[Json] = ()) -> Visual:
-    """Shows events. The steps are wide enough to be seen, and each event falls into exactly one."""
+def bars(panel: Panel, queries: Queries, colour: str, *, unit: str = "short", overrides: Sequence[Json] = (),
+         ranked_by: str = "") -> Visual:
+    """Shows events. The steps are wide enough to be seen, and each event falls into exactly one.
+
+    `ranked_by` is for more series than shades can tell apart: they share one colour, and a table ranks them.
+    """
     custom = {"drawStyle": "bars", "barAlignment": -1, "fillOpacity": 80, "showPoints": "never", "spanNulls": False,
               "stacking": {"group": "A", "mode": "normal"}}
     config = {"color": shades(colour), "unit": unit, "noValue": "None reported", "min": 0, "custom": custom,
               **({"decimals": 0} if unit == "short" else {})}
-    return visualize(panel, "timeseries", queries, config, GRAPH_OPTIONS, overrides=overrides, interval="2m",
+
+    options = dict(GRAPH_OPTIONS)
+    if ranked_by:
+        config["color"] = fixed(colour)
+        options["legend"] = {**LEGEND, "displayMode": "table", "placement": "right", "calcs": [ranked_by],
+                             "sortBy": {"sum": "Total", "max": "Max"}[ranked_by], "sortDesc": True}
+    return visualize(panel, "timeseries", queries, config, options, overrides=overrides, interval="2m",
                      maxDataPoints=150)
 
 
-def timeline(panel: Panel, queries: Queries, states: Iterable[State], *, empty: str = "Not reported") -> Visual:
+def timeline(panel: Panel, queries: Queries, states: Iterable[State], *, empty: str = "Not reported",
+             paginated: bool = True) -> Visual:
     """Shows states. Each step is a few pixels wide, so that a state of one step is visible in any time range."""
     custom = {"fillOpacity": 80, "lineWidth": 0, "spanNulls": False}
     config = {"color": fixed(UNKNOWN), "unit": "none", "noValue": empty, "mappings": mappings(states), "custom": custom}
-    options = {"alignValue": "center", "legend": LEGEND, "mergeValues": True, "rowHeight": 0.8, "showValue": "auto",
-               "perPage": 20}
+    options = {"alignValue": "center", "legend": LEGEND, "mergeValues": True, "rowHeight": 0.8, "showValue": "auto"}
+    if paginated:
+        # Grafana reserves room for the page selector even if there is only one page.
+        options["perPage"] = 20
     return visualize(panel, "state-timeline", queries, config, options, interval="15s", maxDataPoints=200)
 
 

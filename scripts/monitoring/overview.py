@@ -4,7 +4,7 @@ from grafana import (DATASOURCE, Json, Panel, Row, Visual, bars, dashboard, fixe
                      override, shades, stat, thresholds, timeline)
 from promql import REDIS, TARGET, Scope, growth, mean, mean_rate, merged, per_replica, quantile, relabel, total
 from states import (BACKEND_STATES, FAILURE, HEALTHY, LOCK_STATES, NO_REPLICAS, UNKNOWN, WARNING, State, backend_state,
-                    raw_signals, worst_lock_state)
+                    former_leaders, raw_signals, unready_leaders, worst_lock_state)
 
 # Grafana does not escape a single-value variable for a regular expression, so those are matched with `=`.
 CLUSTER, NAMESPACE, JOB, NAME = 'cluster="$cluster"', 'namespace="$namespace"', 'job=~"$job"', 'lock="$lock"'
@@ -19,6 +19,12 @@ NEUTRAL = "purple"
 LIMIT: Json = {"color": fixed(FAILURE), "custom.lineStyle": {"fill": "dash", "dash": [8, 8]}}
 TIMEOUT = {"request timeout": f"max({ALL.lock('node_timeout_seconds')})"}
 NO_EXTENDS = "No extends reported"
+
+# These share a panel with the states of the lock, so their codes differ from those.
+LEADS = State(11, "Leader", HEALTHY)
+LEADS_UNREADY = State(LEADS.code + 1, "Not ready", FAILURE)
+NODE_STATES = (State(0, "Available", HEALTHY), State(1, "Unavailable to some replicas", NEUTRAL),
+               State(2, "In quarantine", WARNING), State(3, "Unavailable", FAILURE))
 
 
 def events(labels: str, counter: str, *matchers: str) -> str:
@@ -79,10 +85,22 @@ def last_change() -> str:
     handovers = value("lock", short_gaps)
     handed_over = last_time(f"{handovers} > 0 unless {handovers} <= {earlier('lock', short_gaps)}")
 
+    automatic = ALL.lock("automatic_handovers_total")
+    by_cause = last_time(f"{value('cause', automatic)} > {earlier('cause', automatic)}")
+    by_reason = f'label_replace({by_cause}, "reason", "$1", "cause", "(.*)")'
+
+    # New pods have no gap to report, or a long one while their apps start. They may run shortly before the old leader
+    # stops. The last comparison excludes the pods of an install, and those that are older than the time range.
+    replicas = merged("lock", ALL.lock("is_leader"))
+    first_seen = f"min_over_time((0 * {replicas} + time())[$__range:15s])"
+    replaced = f"min({first_seen} and {replicas}) > {ended} - 60 > min({first_seen}) + 60"
+
     cases = {
         # A second scraper may show the leadership for one step longer.
+        "Handover: $1": f"topk(1, max by (reason) ({by_reason})) >= scalar({ended}) - 15",
         "Step-down: $1": f"topk(1, max by (reason) ({stepped_down})) >= scalar({ended}) - 15",
         "Handover": f"max({handed_over}) > {ended}",
+        "All replicas replaced": replaced,
         "Leader disappeared": ended,
         "None in this time range": "vector(1)",
     }
@@ -97,22 +115,34 @@ def extend_latency(scope: Scope, window: str) -> dict[str, str]:
     }
 
 
+def current_latency() -> dict[str, str]:
+    """Gives a latency above the request timeout its own legend, because Grafana's thresholds are constants."""
+    timeout = f"scalar({TIMEOUT['request timeout']} or vector(Inf))"
+    queries = {}
+    for legend, latency in extend_latency(ALL, "5m").items():
+        queries[legend] = f"{latency} <= {timeout}"
+        queries[f"{legend} above timeout"] = f"{latency} > {timeout}"
+    return queries
+
+
 def current_state() -> list[Visual]:
     failed = total("outcome", growth("outcome", ALL.lock("extend_attempts_total", FAILED), "5m"))
     return [
-        stat(Panel(2, "Lock holder", 12, 4, "The holder of the lock, regardless of the selected pods."),
+        stat(Panel(2, "Lock holder", 12, 4, "The holder of the lock, regardless of the selected pods. It is not ready "
+                   "if its app fails, or its pod is not in the Service."),
              {"{{holder}}": lock_holder()}, text="name", fill="background", empty="Unknown",
              colours=thresholds(UNKNOWN, *sorted((state.code, state.colour) for state in LOCK_STATES))),
         stat(Panel(30, "Extend latency", 12, 4, "The duration of extends in the last five minutes, including failed "
                    "ones, and their number if any failed. The p99 is estimated from buckets."),
-             {**extend_latency(ALL, "5m"), "failed": f"sum({failed}) > 0"},
+             {**current_latency(), "failed": f"sum({failed}) > 0"},
              unit="s", decimals=1, text="value_and_name", empty=NO_EXTENDS, colours=thresholds(UNKNOWN, (0, HEALTHY)),
-             overrides=[override("failed", {"unit": "none", "decimals": 0, "color": fixed(WARNING)})]),
+             overrides=[override("failed", {"unit": "none", "decimals": 0, "color": fixed(WARNING)}),
+                        override("/.* above timeout/", {"color": fixed(WARNING)})]),
         stat(Panel(3, "Leader since", 6, 3, "The start of the current leadership."),
              {"since": f"max({ALL.lock('leader_since_timestamp_seconds')}) * 1000"}, unit="dateTimeFromNow"),
         stat(Panel(38, "Last leader change", 6, 3, "The reason that the previous leader reported. Without a report, it "
-                   "is a handover if the successor led within a second, as in a rollout. Otherwise the leader "
-                   "disappeared, as in a crash."),
+                   "is a handover if the successor led within a second, as in a rollout. Otherwise all replicas were "
+                   "replaced at once, or the leader disappeared, as in a crash."),
              {"{{reason}}": last_change()}, text="name"),
         stat(Panel(35, "Backend health", 12, 3, "The state of the Redis nodes or the Lease, as the replicas report "
                    "it. A Lease is unavailable if the API server is down or rejects requests."),
@@ -120,21 +150,33 @@ def current_state() -> list[Visual]:
     ]
 
 
-def history() -> list[Visual]:
-    leader = State(11, "Leader", HEALTHY)
+def leaders() -> str:
+    """Returns the code of each replica that led in a step."""
     leads = PODS.lock("is_leader")
-    # The second part finds a leadership that began and ended within one step.
-    led = f"{leads} == 1 or max_over_time({leads}[{STEP}]) == 1 unless {leads} offset {STEP} == 1"
-    nodes = [State(0, "Available", HEALTHY), State(1, "In quarantine", WARNING), State(2, "Unavailable", FAILURE)]
-    node_state = f"(2 * (1 - {PODS.replica('node_up')}) > 0 or {PODS.replica('node_quarantined')})"
-    worst_node_state = f"max by (node) ({node_state} and on ({TARGET}) {PODS.lock('is_leader')})"
+    led = f"max_over_time({leads}[{STEP}])"
+    at_its_end = f"{leads} == 1 unless {former_leaders(ALL)}"
+    # This finds a leadership that began and ended within the step.
+    within_it = f"{led} == 1 unless {leads} offset {STEP} == 1"
+
+    is_unready = f"{unready_leaders(PODS)} or 0 * ({leads} or {led})"
+    return f"{LEADS.code} + " + per_replica("max", f"({is_unready}) and ({at_its_end} or {within_it})")
+
+
+def node_state() -> str:
+    """Returns the code of each node's state in NODE_STATES."""
+    def reported(operator: str, gauge: str) -> str:
+        return f"{operator} by (node) ({PODS.replica(gauge)} and on ({TARGET}) {PODS.lock('is_leader')})"
+
+    return (f"3 * (1 - {reported('max', 'node_up')}) > 0 or 2 * {reported('max', 'node_quarantined')} > 0"
+            f" or 1 - {reported('min', 'node_up')}")
+
+
+def history() -> list[Visual]:
     points = {"color": fixed(WARNING), "custom.showPoints": "always", "custom.pointSize": 7}
     return [
         timeline(Panel(9, "Lock holder history", 12, 10, "The first row is the worst state of the lock in each step. "
                        "The other rows are the replicas that led, each for at least one step."),
-                 {"lock": worst_lock_state(ALL),
-                  "{{replica}}": f"{leader.code} * {per_replica('max', led)}"},
-                 [*LOCK_STATES, leader]),
+                 {"lock": worst_lock_state(ALL), "{{replica}}": leaders()}, [*LOCK_STATES, LEADS, LEADS_UNREADY]),
         lines(Panel(36, "Extend latency history", 12, 10, "The duration of all extends, and the average of failed "
                     "ones. An extend on a Lease may take two request timeouts. The scale is logarithmic."),
               {**extend_latency(PODS, RATE),
@@ -142,13 +184,14 @@ def history() -> list[Visual]:
               unit="s", empty=NO_EXTENDS, logarithmic=True,
               overrides=[override("average", {"color": fixed(HEALTHY)}), override("p99", {"color": fixed(NEUTRAL)}),
                          override("failed extends", points), override("request timeout", LIMIT)]),
-        timeline(Panel(21, "Backend health history", 24, 5, "The worst state that any replica reported in each step, "
-                       "for each Redis node or the Lease."),
-                 {"{{node}}": f"max_over_time({worst_node_state}[{STEP}:15s])"}, nodes),
+        timeline(Panel(21, "Backend health history", 24, 5, "The worst state of each Redis node or the Lease in each "
+                       "step. If only some replicas cannot use it, check their network and credentials."),
+                 {"{{node}}": f"max_over_time(({node_state()})[{STEP}:15s])"}, NODE_STATES, paginated=False),
     ]
 
 
 def leadership() -> list[Visual]:
+    unready = PODS.lock("unready")
     versions = f"{PODS.replica('build_info')} and on ({TARGET}) {PODS.lock('is_leader')}"
     return [
         stat(Panel(4, "Fencing token", 12, 4, "The token of the current leadership."),
@@ -170,6 +213,10 @@ def leadership() -> list[Visual]:
         bars(Panel(13, "Failed extends and releases", 12, 7, "Extends and releases that the backend did not confirm."),
              {"extend {{outcome}}": events("outcome", "extend_attempts_total", FAILED),
               "release {{outcome}}": events("outcome", "release_attempts_total", FAILED)}, WARNING),
+        timeline(Panel(39, "Unready replicas", 24, 7, "Leaders and standbys whose app fails, or whose pod would get no "
+                       "traffic. The status page of each has the reason."),
+                 {"{{replica}}": per_replica("max", f"(max_over_time({unready}[{STEP}]) or {unready}) == 1")},
+                 [State(1, "Not ready", WARNING)], empty="None reported"),
     ]
 
 

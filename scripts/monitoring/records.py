@@ -7,7 +7,7 @@ state from raw metrics, and compares recorded series with each other only if all
 from dataclasses import dataclass
 
 from promql import LOCK, Scope, counted_elections, elections, per_lock, rises, sampled_at
-from states import Signals, above_quorum, can_vote, confirmed_leaders, count_leaderships, leader_began
+from states import Signals, above_quorum, can_vote, confirmed_leaders, count_leaderships, leader_began, unready_leaders
 
 ALL = Scope()
 # Older samples are from replicas whose series ended without a staleness marker.
@@ -29,6 +29,7 @@ NODES = "instance:redleader_nodes:count"
 SPARE = "namespace_lock:redleader_votes_to_spare:max"
 STARTED = "instance:redleader_started:timestamp"
 READY = "namespace_pod:redleader_ready:max"
+LEADER_READY = "namespace_lock:redleader_leader_ready:timestamp"
 
 
 @dataclass(frozen=True)
@@ -50,12 +51,15 @@ def remembered(name: str, expr: str, comment: str) -> Record:
 LEADING = (f"(timestamp(redleader_leader_since_timestamp_seconds) > time() - {FRESH_SECONDS}\n"
            "  and redleader_is_leader == 1)")
 CONFIRMED_LEADERS = confirmed_leaders(f"last_over_time({SEEN}[1m])", f"last_over_time({BEGAN}[1m])")
+READY_LEADERS = (f"{LEADING}\n  unless {unready_leaders(ALL)}\n"
+                 '  unless on (cluster, namespace, pod) kube_pod_status_ready{condition="true"} == 0')
 VOTING_NODES = f"sum without (node) ({can_vote(ALL)})"
 ALL_NODES = "count without (node) (redleader_node_up)"
 
 SIGNALS = Signals(
     replicas=per_lock(fresh("is_leader")),
     leaders=per_lock(LEADING),
+    unready_leaders=unready_leaders(ALL),
     leaders_at_once=f"max_over_time({AT_ONCE}[5m])",
     holders=fresh,
     known=SCRAPED,
@@ -126,5 +130,10 @@ RECORDS = (
         'max by (cluster, namespace, pod) (kube_pod_status_ready{condition="true"})\n'
         "and on (cluster, namespace, pod) redleader_is_leader",
         "1 if the replica's pod is Ready. This needs kube-state-metrics, scraped with honor_labels.",
+    ),
+    Record(
+        LEADER_READY,
+        f"time() * {per_lock(READY_LEADERS)}\nor 0 * {SIGNALS.leaders}",
+        "The present time if the lock has a leader, but 0 if that replica or Kubernetes reports it as unready.",
     ),
 )

@@ -15,6 +15,7 @@ class Signals:
 
     replicas: str
     leaders: str
+    unready_leaders: str
     leaders_at_once: str
     # Returns the series of a holder metric, given its name and label matchers.
     holders: Callable[..., str]
@@ -60,11 +61,30 @@ def count_leaderships(tokens: str, confirmed: str) -> str:
     return per_lock(f'count_values by ({LOCK}) ("token", {tokens} and {confirmed})', "count")
 
 
+def raw_confirmed_leaders(scope: Scope) -> str:
+    return confirmed_leaders(sampled_at(scope.lock("leader_since_timestamp_seconds")), leader_began(scope))
+
+
+def former_leaders(scope: Scope) -> str:
+    """Returns the replicas whose last sample shows a leader, but was taken before a successor's election."""
+    tokens = f"({scope.lock('fencing_token')} and {scope.lock('leader_since_timestamp_seconds')})"
+    return f"({tokens} < on ({LOCK}) group_left () {per_lock(tokens, 'max')} unless {raw_confirmed_leaders(scope)})"
+
+
+def unready_leaders(scope: Scope) -> str:
+    return f"({scope.lock('unready')} == 1 and {scope.lock('leader_since_timestamp_seconds')})"
+
+
 def raw_signals(scope: Scope) -> Signals:
     replicas = scope.lock("is_leader")
-    seen = sampled_at(scope.lock("leader_since_timestamp_seconds"))
-    at_once = count_leaderships(scope.lock("fencing_token"), confirmed_leaders(seen, leader_began(scope)))
-    return Signals(replicas, f"{replicas} == 1", at_once, scope.lock, f"last_over_time({replicas}[1d])")
+    return Signals(
+        replicas=replicas,
+        leaders=f"{replicas} == 1",
+        unready_leaders=unready_leaders(scope),
+        leaders_at_once=count_leaderships(scope.lock("fencing_token"), raw_confirmed_leaders(scope)),
+        holders=scope.lock,
+        known=f"last_over_time({replicas}[1d])",
+    )
 
 
 def all_leaders(scope: Scope) -> str:
@@ -83,7 +103,11 @@ def latest_leader(scope: Scope) -> str:
 
 
 TWO_LEADERS = LockState(
-    5, "Two leaders", "dark-red", lambda signals: f"{signals.leaders_at_once} > 1", "Two leaders: $1", all_leaders
+    6, "Two leaders", "dark-red", lambda signals: f"{signals.leaders_at_once} > 1", "Two leaders: $1", all_leaders
+)
+LEADER_NOT_READY = LockState(
+    4, "Leader not ready", FAILURE, lambda signals: signals.unready_leaders, "Not ready: $1",
+    lambda scope: latest(scope, f"({scope.lock('holder_info')} and ignoring (holder) {unready_leaders(scope)})"),
 )
 LEADER = LockState(0, "One leader", HEALTHY, lambda signals: signals.leaders, "$1", latest_leader)
 OTHER_ELECTOR = LockState(
@@ -94,17 +118,19 @@ LEADER_NOT_SCRAPED = LockState(
     2, "Unknown: leader not scraped", UNKNOWN, lambda signals: signals.holders("holder_info", 'holder!="foreign"'),
     "Unknown: $1 is not scraped", lambda scope: latest(scope, scope.lock("holder_info")),
 )
-NO_LEADER = LockState(4, "No leader", FAILURE, lambda signals: signals.replicas)
+NO_LEADER = LockState(5, "No leader", FAILURE, lambda signals: signals.replicas)
 NO_REPLICAS = LockState(3, "Unknown: no replica reports", UNKNOWN, lambda signals: signals.known)
 
 # A lock is in the first state whose condition holds.
-LOCK_STATES = (TWO_LEADERS, LEADER, OTHER_ELECTOR, LEADER_NOT_SCRAPED, NO_LEADER, NO_REPLICAS)
+LOCK_STATES = (TWO_LEADERS, LEADER_NOT_READY, LEADER, OTHER_ELECTOR, LEADER_NOT_SCRAPED, NO_LEADER, NO_REPLICAS)
 
 
 def in_state(state: LockState, signals: Signals) -> str:
     """Returns series of the locks that are in `state`."""
-    # The condition of LEADER includes that of TWO_LEADERS.
-    earlier = [other for other in LOCK_STATES[:LOCK_STATES.index(state)] if state is LEADER or other is not TWO_LEADERS]
+    earlier = LOCK_STATES[:LOCK_STATES.index(state)]
+    if LEADER in earlier:
+        # Its condition includes those of the states before it.
+        earlier = earlier[earlier.index(LEADER):]
     return f"\nunless on ({LOCK}) ".join(other.condition(signals) for other in [state, *earlier])
 
 
@@ -147,17 +173,24 @@ def lacks_a_vote(scope: Scope) -> str:
     return scope.locks_with(f"{can_vote(scope, REDIS)} == 0")
 
 
+def all_lack_a_vote(scope: Scope) -> str:
+    """Excludes a fault of some replicas, such as a wrong password, which says nothing about the Redis nodes."""
+    with_all_votes = scope.locks_with(f"min without (node) ({can_vote(scope, REDIS)}) == 1")
+    return f"{lacks_a_vote(scope)} unless {with_all_votes}"
+
+
 # A backend is in the first state whose condition holds. A list of one or two Redis nodes never has a spare node, and
 # is healthy while all of them vote.
 BACKEND_STATES = (
-    BackendState(7, "Lease unavailable", FAILURE,
+    BackendState(8, "Lease unavailable", FAILURE,
                  lambda scope: f"{lease_has(scope, 'node_up', 0)} unless {lease_has(scope, 'node_up', 1)}"),
-    BackendState(6, "No Redis quorum", FAILURE, lambda scope: f"{spare_nodes(scope)} < 0"),
-    BackendState(5, "No spare Redis node", WARNING,
-                 lambda scope: f"{spare_nodes(scope)} == 0 and {lacks_a_vote(scope)}"),
-    BackendState(4, "Lease partly reachable", WARNING, lambda scope: lease_has(scope, "node_up", 0)),
-    BackendState(3, "Lease in quarantine", WARNING, lambda scope: lease_has(scope, "node_quarantined", 1)),
-    BackendState(2, "Redis node unavailable", WARNING, lacks_a_vote),
+    BackendState(7, "No Redis quorum", FAILURE, lambda scope: f"{spare_nodes(scope)} < 0"),
+    BackendState(6, "No spare Redis node", WARNING,
+                 lambda scope: f"{spare_nodes(scope)} == 0 and {all_lack_a_vote(scope)}"),
+    BackendState(5, "Lease partly reachable", WARNING, lambda scope: lease_has(scope, "node_up", 0)),
+    BackendState(4, "Lease in quarantine", WARNING, lambda scope: lease_has(scope, "node_quarantined", 1)),
+    BackendState(3, "Redis node unavailable", WARNING, all_lack_a_vote),
+    BackendState(2, "Redis partly reachable", WARNING, lacks_a_vote),
     BackendState(1, "Lease healthy", HEALTHY, lambda scope: lease_has(scope, "node_up", 1)),
     BackendState(0, "Redis healthy", HEALTHY, lambda scope: scope.locks_with(scope.replica("node_up", REDIS))),
 )

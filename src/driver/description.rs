@@ -39,6 +39,7 @@ impl Describe for Description {
             not_campaigning,
             app_fault: self.watch.app_fault(),
             reachability,
+            unready: self.watch.unready(),
         }
     }
 }

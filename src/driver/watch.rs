@@ -15,6 +15,7 @@ use crate::clock::{self, BootTimer, Moment};
 use crate::driver::error::ElectionError;
 use crate::driver::history::{History, Past};
 use crate::driver::promise::{Promise, Source};
+use crate::driver::unready::Unready;
 use redleader_core::Core;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::event::Event;
@@ -132,6 +133,7 @@ struct Latest<V: ?Sized> {
     /// True if the app could serve at once after a handover to this replica.
     is_app_ready: bool,
     service: Option<Box<ServiceReport>>,
+    unready: Option<Box<Unready>>,
     /// The source of the longest promise. Before the first, only a recovered lock has one.
     promised_by: Source,
     view: V,
@@ -220,6 +222,7 @@ pub fn channel<V: View + 'static>(view: V) -> (Publisher<V>, Watch) {
             app_fault: None,
             is_app_ready: false,
             service: None,
+            unready: None,
             promised_by: Source::DeadProcess,
             view,
         }),
@@ -347,6 +350,17 @@ impl Watch {
     #[cfg(feature = "program")]
     pub(crate) fn set_app_fault(&self, fault: Option<AppFault>) {
         self.shared.latest().app_fault = fault.map(Box::new);
+    }
+
+    /// Returns the reason why the app does not serve, or would not after an election, if one is known.
+    pub(crate) fn unready(&self) -> Option<String> {
+        self.shared.latest().unready.as_ref()?.reason()
+    }
+
+    /// Changes the findings behind [`Watch::unready`]. They have no effect on this replica's election.
+    #[cfg(feature = "program")]
+    pub(crate) fn update_unready(&self, update: impl FnOnce(&mut Unready)) {
+        update(self.shared.latest().unready.get_or_insert_default());
     }
 
     /// Returns true if the app could serve at once after a handover to this replica.

@@ -46,6 +46,8 @@ definitions! {
         "Elections and step-downs of this replica, and observed changes of the holder."
     STEPDOWNS "redleader_stepdowns_total" ["lock", "reason"]
         "Step-downs of this replica, by reason."
+    AUTO_HANDOVERS "redleader_automatic_handovers_total" ["lock", "cause"]
+        "Handovers that this replica began by itself, by cause; each is also a step-down with the reason resign."
     ACQUIRE_ATTEMPTS "redleader_acquire_attempts_total" ["lock", "outcome"]
         "Attempts to acquire the lock, by outcome."
     EXTEND_ATTEMPTS "redleader_extend_attempts_total" ["lock", "outcome"]
@@ -88,6 +90,8 @@ definitions! {
         "Effective quarantine: the time for which a Redis node that may have forgotten a grant cannot vote."
     APP_HEALTHY "redleader_app_healthy" ["lock"]
         "1 if the app is healthy; absent without --app-ready or --app-detect."
+    UNREADY "redleader_unready" ["lock"]
+        "1 if this replica knows that its app does not serve, or would not after an election, otherwise 0."
     HIGHER_PRIORITIES "redleader_higher_priorities" ["lock"]
         "Number of priorities above this replica's, which determines its priority delay."
     LEADERSHIP_FILE_ERRORS "redleader_leadership_file_errors_total" ["lock"]

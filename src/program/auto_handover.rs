@@ -15,6 +15,7 @@ use crate::backend::redis::node::subscription::listing::{self, Listing};
 use crate::backoff::sleep;
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
+use crate::metrics::Metrics;
 use crate::program::app_health::AppMonitor;
 use crate::program::kubernetes::ServiceView;
 use crate::random;
@@ -34,6 +35,7 @@ pub(crate) struct AutoHandover {
     pub(crate) service: Option<ServiceView>,
     pub(crate) watch: Watch,
     pub(crate) requests: Requests,
+    pub(crate) metrics: Metrics,
 }
 
 impl AutoHandover {
@@ -58,6 +60,8 @@ impl AutoHandover {
             // This comes first, so that a replica that has become suspect campaigns last when it releases the lock.
             self.report(&mut machine).await;
             let Some(Handover { to, cause }) = handover else { continue };
+            let cause = cause.label();
+            self.metrics.auto_handover(cause);
             match &to {
                 Some(to) => info!(%to, cause = cause.as_str(), "handing over to a ready standby"),
                 None => info!(cause = cause.as_str(), "handing over to any standby"),
@@ -122,6 +126,7 @@ impl AutoHandover {
         let campaigns_last = reachability.campaigns_last();
         let has_changed = campaigns_last != self.watch.reachability().campaigns_last();
         self.watch.set_reachability(reachability, machine.fault());
+        self.watch.update_unready(|unready| unready.service = machine.unready());
         if has_changed {
             self.monitor.campaign_last(campaigns_last).await;
         }

@@ -97,6 +97,7 @@ async fn scrape(State(endpoints): State<Arc<Endpoints>>) -> Response {
     tokio::task::yield_now().await;
     let (leadership, now) = endpoints.leadership();
     endpoints.metrics.set_dropped_lines(log::dropped_lines());
+    endpoints.metrics.set_unready(endpoints.watch.unready().is_some());
     let text = endpoints.metrics.render(&leadership, now, endpoints.watch.last_tick());
     respond(StatusCode::OK, metrics::CONTENT_TYPE, Body::from(text))
 }

@@ -5,10 +5,10 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { createServer } from "node:http";
 import { test } from "node:test";
 import { redisNodes } from "./backends";
-import { Lock, type Replica } from "./lock";
+import { exporter, type PodStatus, setPods } from "./kube-state";
+import { Lock, type Replica, TIMERS } from "./lock";
 import { eventually, freePort } from "./processes";
 import { alerts, api, CHART_FILES, origin, ruleErrors, startPrometheus, writeTargets } from "./prometheus";
 import { startVictoriaMetrics } from "./victoria";
@@ -26,8 +26,6 @@ interface Scenario {
 
 const CLUSTERS = ["monitored", "annotated"];
 const NO_CHANGE = /^None/;
-// A stall of the host must not change a leader.
-const TIMERS = ["--ttl=30s", "--renew-every=3s", "--node-timeout=2s"];
 const shared = await redisNodes();
 
 async function install(lock: Lock, replicas: number, backend = shared): Promise<Replica> {
@@ -53,6 +51,24 @@ const scenarios: Scenario[] = [
         await eventually("the new pod sees a holder", 60, () => added.reports(/^redleader_holder_info/m));
         remove(old);
       }
+    },
+  },
+  {
+    lock: new Lock("replacement", "app"),
+    firing: [],
+    change: /^All replicas replaced$/,
+    async act(lock) {
+      await install(lock, 2);
+      const leader = await lock.leader(14);
+      lock.replicas.filter((replica) => replica !== leader).forEach(remove);
+      remove(leader);
+      await eventually("the old leader is gone", 60, () =>
+        leader.leads().then(
+          () => false,
+          () => true,
+        ),
+      );
+      await install(lock, 2);
     },
   },
   {
@@ -95,7 +111,7 @@ const scenarios: Scenario[] = [
   },
   {
     lock: new Lock("never-ready", "app"),
-    firing: ["RedleaderProxyFailing"],
+    firing: ["RedleaderLeaderNotReady", "RedleaderProxyFailing"],
     change: NO_CHANGE,
     async act(lock) {
       const port = await freePort();
@@ -113,28 +129,20 @@ const scenarios: Scenario[] = [
   },
 ];
 
-/** The samples of kube-state-metrics in the mode `readiness`, in which only leaders are Ready. */
-let readiness = "";
-const exporter = await freePort();
-createServer((_, response) =>
-  response.writeHead(200, { Connection: "close", "Content-Type": "text/plain" }).end(readiness),
-)
-  .listen(exporter, "127.0.0.1")
-  .unref();
-
+/** Publishes the role labels, and the readiness of the mode `readiness`, in which only leaders are Ready. */
 async function publishRoles() {
   const targets = new Map<string, Record<string, string>>();
-  let samples = "";
+  const pods: PodStatus[] = [];
   for (const { namespace, replicas } of scenarios.map(({ lock }) => lock)) {
     for (const { pod, address, leads } of replicas) {
       const isLeader = await leads().catch(() => undefined);
       if (isLeader === undefined) continue;
       targets.set(address, { namespace, pod, node: "worker", redleader_dev_role: isLeader ? "leader" : "standby" });
-      samples += `kube_pod_status_ready{namespace="${namespace}",pod="${pod}",condition="true"} ${Number(isLeader)}\n`;
+      pods.push({ namespace, pod, isReady: isLeader });
     }
   }
   writeTargets("annotated.json", targets);
-  readiness = samples;
+  setPods(pods);
 }
 
 const jobs = CLUSTERS.map((cluster) => ({
@@ -212,7 +220,7 @@ test("the expected alerts fire", async () => {
 for (const one of cases) {
   test(`${one.lock.namespace} in ${one.engine.name}, with ${one.cluster} pods`, async (context) => {
     for (const [name, second] of one.fired) context.diagnostic(`${name} fired at ${second.toFixed()} s`);
-    assert.deepEqual([...one.fired.keys()], one.firing);
+    assert.deepEqual([...one.fired.keys()].sort(), one.firing);
     assert.deepEqual(one.active, new Set([...one.firing, ...(one.pending ?? [])]));
     assert.match((await shown(one, "Last leader change", "reason")).join(), one.change);
     const reference = cases.find(({ lock }) => lock === one.lock)!;

@@ -62,7 +62,10 @@ async function checkLatency(dashboard: Dashboard, state: Arranged, panels: Panel
     hue,
   ]);
   const failed = state.failedExtend ? [["failed N", "orange"]] : [];
-  assert.deepEqual(tiles, [["average N", "blue"], ...failed, ["p99 N", "blue"]]);
+  // One failed extend decides the p99 only among fewer than 100 extends.
+  const estimate = seriesOf(panels, "Extend latency").find(({ name }) => name.startsWith("p99"))!.points[0].value;
+  const p99 = estimate > TIMEOUT[state.kind] ? ["p99 above timeout N", "orange"] : ["p99 N", "blue"];
+  assert.deepEqual(tiles, [["average N", "blue"], ...failed, p99]);
   const slowest = (name: string) => Math.max(0, ...(lines[name]?.points ?? []).map(({ value }) => value));
   assert.equal(slowest("failed extends") >= TIMEOUT[state.kind], state.failedExtend, "a failed extend is drawn");
   if (state.failedExtend) assert.ok(slowest("p99") >= TIMEOUT[state.kind], "the p99 includes the failed extend");
@@ -86,6 +89,14 @@ export async function checkOverview(dashboard: Dashboard, state: Arranged) {
   if (state.change) assert.equal((await dashboard.tiles("Last leader change"))[0][0], state.change);
   const latest = seriesOf(panels, "Lock holder history")[0].points.at(-1)!;
   assert.deepEqual([latest.text, colour(latest.color)], state.state);
+  const steps = seriesOf(panels, "Lock holder history")
+    .slice(1)
+    .flatMap(({ points }) => points.map(({ time }) => time));
+  assert.equal(
+    new Set(steps).size < steps.length,
+    state.state[0] === "Two leaders",
+    "the bars of two replicas overlap",
+  );
   if (!state.from) await checkLatency(dashboard, state, panels);
   if (state.gap) checkGap(state.gap, state.kind, panels);
   const graphs = panels.filter(({ type }) => type === "timeseries");
@@ -122,6 +133,7 @@ export async function checkFleet(dashboard: Dashboard, states: Arranged[]) {
   const counts: [string, number, string][] = [
     ["Two leaders", states.filter(({ state }) => state[0] === "Two leaders").length, "red"],
     ["No leader", states.filter(({ state }) => state[0] === "No leader").length, "red"],
+    ["Leader not ready", states.filter(({ state }) => state[0] === "Leader not ready").length, "red"],
     ["Unknown", states.filter(({ state }) => state[0].startsWith("Unknown")).length, "grey"],
     ["Held by another elector", states.filter(({ state }) => state[0].startsWith("Held")).length, "orange"],
     ["Unhealthy backend", states.filter(({ health }) => health && health[1] !== "grey").length, "orange"],

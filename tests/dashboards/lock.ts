@@ -6,6 +6,8 @@ import { eventually, freePort, run, setting, start, withMounts } from "./process
 import { setTarget, until } from "./prometheus";
 
 const binary = setting("REDLEADER_BIN");
+/** Timers with which a stall of the host does not change a leader. */
+export const TIMERS = ["--ttl=30s", "--renew-every=3s", "--node-timeout=2s"];
 const POD_SUFFIXES = ["x2x4q", "k8m5n", "w6hzt", "r4vbj"];
 
 export class Replica {
@@ -18,10 +20,11 @@ export class Replica {
     namespace: string,
     port: number,
     flags: string[],
+    release: string,
   ) {
     this.address = `127.0.0.1:${port}`;
     this.control = `@render-${port}`;
-    const command = [binary, "run", "--identity", pod, "--listen", this.address, "--control", this.control, ...flags];
+    const command = [release, "run", "--identity", pod, "--listen", this.address, "--control", this.control, ...flags];
     this.process = start(`${namespace}-${pod}`, withMounts("mount --bind hosts /etc/hosts", command));
     setTarget(this.address, { namespace, pod });
   }
@@ -42,6 +45,8 @@ export class Lock {
   readonly name: string;
   readonly replicas: Replica[] = [];
   readonly selector: string;
+  /** The binary of the replicas that are added next. */
+  binary = binary;
 
   constructor(
     readonly namespace: string,
@@ -55,7 +60,7 @@ export class Lock {
   async addReplica(backend: Backend, ...flags: string[]): Promise<Replica> {
     const port = await freePort();
     const pod = `${this.release}-redleader-7d9f8c6b5d-${POD_SUFFIXES[this.replicas.length]}`;
-    const replica = new Replica(pod, this.namespace, port, [...backend.flags(this.name), ...flags]);
+    const replica = new Replica(pod, this.namespace, port, [...backend.flags(this.name), ...flags], this.binary);
     this.replicas.push(replica);
     return replica;
   }

@@ -28,8 +28,8 @@ setPriority(19);
 const { browser, dashboard } = await startBrowser();
 after(() => browser.close());
 
-// A failed extend is shown for only five minutes, and these alerts take three and five minutes to fire.
-const SLOW_ALERTS = ["RedleaderReplicasGone", "RedleaderHeldByAnotherElector"];
+// A failed extend is shown for only five minutes, and these alerts take three to five minutes to fire.
+const SLOW_ALERTS = ["RedleaderReplicasGone", "RedleaderLeaderNotReady", "RedleaderHeldByAnotherElector"];
 const rank = ({ failedExtend, firing = "" }: Arranged) => (failedExtend ? -2 : SLOW_ALERTS.indexOf(firing));
 for (const state of arranged.toSorted((a, b) => rank(a) - rank(b))) {
   test(`Overview and alerts on ${state.kind}: ${state.name}`, async () => {
@@ -81,6 +81,8 @@ test("Prometheus evaluates every rule", async () => assert.deepEqual(await ruleE
 for (const [picture, name, selection] of [
   ["overview", "overview", "var-namespace=shop&var-lock=redleader:shop/my-app-redleader"],
   ["overview-no-leader", "overview", "var-namespace=staging&var-lock=redleader:staging/my-app-redleader"],
+  ["overview-not-ready", "overview", "var-namespace=shop&var-lock=redleader:shop/storefront-redleader"],
+  ["overview-two-leaders", "overview", "var-namespace=media&var-lock=redleader:media/encoder-redleader"],
   ["fleet", "fleet", "var-namespace=shop&var-namespace=payments"],
 ]) {
   test(`${picture}.png is drawn without errors`, async () => {

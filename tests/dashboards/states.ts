@@ -1,5 +1,6 @@
 // The states of a lock: how to bring each about, and what the dashboards and alerts must then show.
 
+import { App } from "./app";
 import { apiServer, type Backend, redisNodes } from "./backends";
 import { Lock, type Replica } from "./lock";
 import { eventually } from "./processes";
@@ -19,7 +20,7 @@ export interface Expected {
   /** "Last leader change". */
   change?: string;
   firing?: string;
-  /** Alerts that need only be pending, because their `for` of ten minutes is longer than this test. */
+  /** Alerts that need only be pending, because their `for` is longer than this test. */
   pending?: string[];
   /** Whether the latency panels show a failed extend. Unset if that depends on timing. */
   failedExtend?: boolean;
@@ -143,6 +144,30 @@ function outage(
   return { name, kind, lock, arrange };
 }
 
+/** Returns a state in which the app fails on the leader, and after the handover on its successor too. */
+function failingApp(lock: Lock): State {
+  async function arrange(): Promise<Expected> {
+    const backend = await redisNodes();
+    const apps = [await App.start(), await App.start()];
+    await lock.addReplica(backend, ...apps[0].flags());
+    await lock.leader(6);
+    const { pod, leads } = await lock.addReplica(backend, ...apps[1].flags());
+
+    apps[0].set("failing");
+    await eventually("the leader hands over", 120, leads);
+    apps[1].set("failing");
+    return {
+      holder: [[`Not ready: ${pod}`, "red"]],
+      state: ["Leader not ready", "red"],
+      names: [pod],
+      change: "Handover: app-unready",
+      firing: "RedleaderLeaderNotReady",
+      pending: ["RedleaderNoReadyStandby"],
+    };
+  }
+  return { name: "the app fails on every replica", kind: "Redis", lock, arrange };
+}
+
 const NODE_ALERTS = ["RedleaderNodeDown", "RedleaderQuorumAtRisk"];
 
 // Alerts about a backend have no label `lock`, so each lock with a backend fault has its own namespace.
@@ -167,6 +192,7 @@ export const states: State[] = [
     "inventory",
     "reports",
   ]),
+  failingApp(new Lock("shop", "storefront")),
   outage("a lost Redis node", "Redis", new Lock("payments", "payment-reconciler"), 1, (leader) => ({
     ...leads(leader),
     health: ["No spare Redis node", "orange"],

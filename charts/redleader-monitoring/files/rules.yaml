@@ -113,6 +113,16 @@ groups:
           max by (cluster, namespace, pod) (kube_pod_status_ready{condition="true"})
           and on (cluster, namespace, pod) redleader_is_leader
 
+      # The present time if the lock has a leader, but 0 if that replica or Kubernetes reports it as unready.
+      - record: namespace_lock:redleader_leader_ready:timestamp
+        expr: |
+          time() * group by (cluster, namespace, lock) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1)
+            unless (redleader_unready == 1 and redleader_leader_since_timestamp_seconds)
+            unless on (cluster, namespace, pod) kube_pod_status_ready{condition="true"} == 0)
+          or 0 * group by (cluster, namespace, lock) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1))
+
       # A failed scrape of the leader is not an outage, because the other replicas still observe a holder. A lock that
       # never had a leader gets 15 minutes, because its images may still be pulled.
       - alert: RedleaderNoLeader
@@ -212,18 +222,22 @@ groups:
       # of a fix resolves the alert.
       - alert: RedleaderAppFailing
         expr: |
-          sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (sum without (reason) (
+          sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
             redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_automatic_handovers_total{cause="app-unready"}
             or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
-          )))[1h:15s]) and max by (cluster, namespace, pod, instance, lock) (sum without (reason) (
+          )))[1h:15s]) and max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
             redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_automatic_handovers_total{cause="app-unready"}
             or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
           ))) > 2
-          and sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (sum without (reason) (
+          and sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
             redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_automatic_handovers_total{cause="app-unready"}
             or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
-          )))[20m:15s]) and max by (cluster, namespace, pod, instance, lock) (sum without (reason) (
+          )))[20m:15s]) and max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
             redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_automatic_handovers_total{cause="app-unready"}
             or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
           ))) > 0
         labels:
@@ -275,7 +289,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ if match "^lease " $labels.node }}Lease {{ $labels.node | reReplaceAll "^lease " "" | reReplaceAll `[^\w.:/\[\]-]|://` "?" }}{{ else }}Redis node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }}{{ end }} is unavailable
+            {{ if match "^lease " $labels.node }}Lease {{ $labels.node | reReplaceAll "^lease " "" | reReplaceAll `[^\w.:/\[\]-]|://` "?" }}{{ else }}Redis node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }}{{ end }} is unavailable to {{ $value }} of the replicas
           description: >-
             {{ if match "^lease " $labels.node }}Lease {{ $labels.node | reReplaceAll "^lease " "" | reReplaceAll `[^\w.:/\[\]-]|://` "?" }}{{ else }}Redis node {{ $labels.node | reReplaceAll `[^\w.:/\[\]-]|://` "?" }}{{ end }} has been unavailable to {{ $value }} of the replicas{{ with $labels.namespace }} in {{ . }}{{ end }} for ten minutes. Run `redleader doctor` on such a replica for the reason. {{ if match "^lease " $labels.node }}These replicas cannot lead. Check the API server and their RBAC permissions.{{ else }}Leadership continues while a quorum remains. Restore the Redis node at the same address, with or without its data.{{ end }}
           runbook: docs/runbooks/RedleaderNodeDown.md in the source of redleader
@@ -381,13 +395,26 @@ groups:
             For five minutes, the proxy of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} has failed requests, because no leader or app accepted or answered them. Find the cause in the lines `request failed` of the replicas' logs, and check the leader's app with `redleader status`.
           runbook: docs/runbooks/RedleaderProxyFailing.md in the source of redleader
 
-      # A pod that has never been Ready gets 15 minutes, because the app's image may still be pulled.
+      # The series without `pod` lasts while the lock moves between unready leaders, and covers a Ready pod that does
+      # not serve. Pods that have never been ready get 15 minutes, because the app's image may still be pulled.
       - alert: RedleaderLeaderNotReady
         expr: |
           count by (cluster, namespace, lock, pod) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
             and redleader_is_leader == 1))
           and on (cluster, namespace, pod) namespace_pod:redleader_ready:max == 0
           and on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 1 or namespace_pod:redleader_ready:max offset 15m)
+          or group by (cluster, namespace, lock) (max_over_time(namespace_lock:redleader_leader_ready:timestamp[1m]) == 0
+            or last_over_time(namespace_lock:redleader_leader_ready:timestamp[10m]) == 0 and on (cluster, namespace, lock) min by (cluster, namespace, lock) (redleader_unready) == 1)
+          and on (cluster, namespace, lock) (redleader_is_leader
+            unless on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 0 unless namespace_pod:redleader_ready:max offset 15m)
+            unless on (cluster, namespace, pod, instance) (min by (cluster, namespace, pod, instance) (min_over_time(redleader_unready[15m])) == 1
+              unless on (cluster, namespace, pod, instance) redleader_unready offset 15m))
+          unless on (cluster, namespace, lock) (count by (cluster, namespace, lock, pod) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1))
+          and on (cluster, namespace, pod) namespace_pod:redleader_ready:max == 0
+          and on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 1 or namespace_pod:redleader_ready:max offset 15m)
+          and on (cluster, namespace, lock) (max by (cluster, namespace, lock) (instance:redleader_leader_since:timestamp) < time() - 900
+            or max by (cluster, namespace, lock) (instance:redleader_leader_since:timestamp) <= on (cluster, namespace, lock) max_over_time(namespace_lock:redleader_leader_ready:timestamp[15m])))
         for: 2m
         labels:
           severity: critical
@@ -395,8 +422,24 @@ groups:
           summary: >-
             The leader of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} is not Ready
           description: >-
-            Pod {{ $labels.pod }}{{ with $labels.namespace }} in {{ . }}{{ end }} has led {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} for two minutes without being Ready. No Service sends it requests, and no other pod may do its work. Find the failing probe with `kubectl describe pod`. To hand over, run `redleader resign --for 10m` in the pod.
+            {{ if $labels.pod }}Pod {{ $labels.pod }}{{ with $labels.namespace }} in {{ . }}{{ end }} has led {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} for two minutes without being Ready. No Service sends it requests, and no other pod may do its work. Find the failing probe with `kubectl describe pod`. To hand over, run `redleader resign --for 10m` in the pod.{{ else }}For over two minutes, no leader of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} has been ready, because its app fails or its pod is not in the Service. Get each replica's reason from its status page or with `redleader replicas`, and read the app's log.{{ end }}
           runbook: docs/runbooks/RedleaderLeaderNotReady.md in the source of redleader
+
+      # A standby counts as ready unless it knows better, so wrappers and earlier releases raise nothing. The wait
+      # allows for a rollout that pulls a large image.
+      - alert: RedleaderNoReadyStandby
+        expr: |
+          group by (cluster, namespace, lock) (redleader_is_leader == 0)
+          unless on (cluster, namespace, lock) (redleader_is_leader == 0 unless redleader_unready == 1)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            No standby of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} is ready
+          description: >-
+            For 15 minutes, no standby of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} has been ready, so the leader's next failure is an outage. A rollout may be stuck. Get each standby's reason from its status page or with `redleader replicas`.
+          runbook: docs/runbooks/RedleaderNoReadyStandby.md in the source of redleader
 
       # The clock margin is 10 % by default, and 1 % is a hundred times the error of a healthy clock. A Lease is
       # excluded, because the API server's clock does not decide when it expires.

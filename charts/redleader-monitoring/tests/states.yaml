@@ -100,7 +100,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: prod, node: lease prod/app}
             exp_annotations:
-              summary: Lease prod/app is unavailable
+              summary: Lease prod/app is unavailable to 1 of the replicas
               description: >-
                 Lease prod/app has been unavailable to 1 of the replicas in prod for ten minutes. Run `redleader doctor`
                 on such a replica for the reason. These replicas cannot lead. Check the API server and their RBAC
@@ -108,7 +108,7 @@ tests:
               runbook: docs/runbooks/RedleaderNodeDown.md in the source of redleader
           - exp_labels: {severity: warning, namespace: prod, node: "redis-0:6379"}
             exp_annotations:
-              summary: Redis node redis-0:6379 is unavailable
+              summary: Redis node redis-0:6379 is unavailable to 1 of the replicas
               description: >-
                 Redis node redis-0:6379 has been unavailable to 1 of the replicas in prod for ten minutes. Run
                 `redleader doctor` on such a replica for the reason. Leadership continues while a quorum remains.

@@ -33,6 +33,9 @@ pub struct ReplicaInfo {
     /// The reasons why the replica may get no traffic as the leader.
     #[cfg_attr(feature = "program", serde(flatten))]
     pub reachability: Reachability,
+    /// The reason why the app does not serve, or would not after an election, if one is known. Unlike `ready`, it
+    /// tells a failure from an unknown state, such as that of a wrapper's standby.
+    pub unready: Option<String>,
 }
 
 /// The findings of `--kube-service-selector`. A replica without that flag has none.
@@ -99,13 +102,15 @@ impl ReplicaInfo {
                 suspect_for_ms: fields.next().and_then(|field| field.parse().ok()),
                 blocks_rollout: fields.next() == Some("true"),
             },
+            unready: fields.next().and_then(optional),
         })
     }
 
-    /// Returns true for a standby that campaigns and is not unfit. Its app may not be ready.
+    /// Returns true for a standby that campaigns, and is not known to be unfit or unready.
     #[must_use]
     pub fn can_take_over(&self) -> bool {
-        self.role == State::Standby.as_str() && self.not_campaigning.is_none() && self.reachability.unfit.is_none()
+        let campaigns = self.role == State::Standby.as_str() && self.not_campaigning.is_none();
+        campaigns && self.reachability.unfit.is_none() && self.unready.is_none()
     }
 
     /// Returns the number of priorities above this replica's. An unknown priority is the lowest.
@@ -148,7 +153,9 @@ impl Display for ReplicaInfo {
         let Reachability { unfit, suspect_for_ms, blocks_rollout } = &self.reachability;
         let unfit = as_field(unfit.as_deref().unwrap_or_default());
         let suspect_for_ms = suspect_for_ms.map(|ms| ms.to_string()).unwrap_or_default();
-        write!(f, "\t{unfit}\t{suspect_for_ms}\t{blocks_rollout}")
+        write!(f, "\t{unfit}\t{suspect_for_ms}\t{blocks_rollout}")?;
+
+        write!(f, "\t{}", as_field(self.unready.as_deref().unwrap_or_default()))
     }
 }
 
@@ -177,14 +184,14 @@ mod tests {
     }
 
     #[test]
-    fn reachability_follows_the_row_of_0_8_0() {
+    fn reachability_and_unreadiness_follow_the_row_of_0_8_0() {
         let row = format!("{OLD_ROW}\t\t\t\t\t\ttrue\t7d9");
         let old = ReplicaInfo::parse(&row).unwrap();
         assert_eq!(old.reachability, Reachability::default());
 
         let reachability = Reachability { unfit: Some("gone".into()), suspect_for_ms: Some(0), blocks_rollout: true };
-        let replica = ReplicaInfo { reachability, ..old };
-        assert_eq!(replica.to_string(), format!("{row}\tgone\t0\ttrue"));
+        let replica = ReplicaInfo { reachability, unready: Some("closed".into()), ..old };
+        assert_eq!(replica.to_string(), format!("{row}\tgone\t0\ttrue\tclosed"));
         assert_eq!(ReplicaInfo::parse(&replica.to_string()), Some(replica));
     }
 

@@ -87,6 +87,29 @@ impl Detector<'_> {
             AppReadiness::Unconfirmed
         };
         self.monitor.set_readiness(readiness, finding(presence, probed.as_ref()), situation.now);
+
+        // An app in a crash loop has a pending probe at each start, which must not end its reported failure.
+        if probed != Some(ProbeResult::Pending) {
+            let reason = self.unready(presence, situation).map(str::to_owned);
+            self.monitor.watch.update_unready(|unready| unready.detection = reason);
+        }
+    }
+
+    /// Returns the reason why the app cannot serve, if this presence is evidence of one.
+    fn unready(&self, presence: Presence, situation: Situation) -> Option<&'static str> {
+        if situation.is_ending {
+            return None;
+        }
+
+        match presence {
+            Presence::Absent | Presence::Incomplete => Some("a container of the app does not run"),
+            Presence::Unready | Presence::ProbeFailed => Some("the app's probe has not passed"),
+            // A health check replaces the port, which some apps never open.
+            Presence::Closed if self.ready.check.is_none() => Some("the app's port is not open"),
+            Presence::Closed | Presence::Present | Presence::Unknown => {
+                self.monitor.pod.has_unready_sidecar().then_some("a native sidecar of the pod is not ready")
+            }
+        }
     }
 
     /// Returns the presence according to the open ports and the pod's status.

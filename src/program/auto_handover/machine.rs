@@ -310,6 +310,24 @@ impl Machine {
         Some(AppFault { is_starting: self.is_becoming_ready() && !self.has_waited(1), ..self.situation.fault()? })
     }
 
+    /// Returns the reason why this leader gets no traffic, or this standby would get none, if that is certain.
+    pub(super) fn unready(&self) -> Option<String> {
+        let pod = self.situation.pod.as_ref()?;
+        let exclusion = pod.exclusion.as_ref()?;
+        let is_shutting_down = self.situation.is_draining || *exclusion == Exclusion::Terminating;
+        if is_shutting_down && *exclusion != Exclusion::Deleted {
+            return None;
+        }
+        if self.term.is_none() {
+            return pod.unfit.as_ref().map(Exclusion::to_string);
+        }
+
+        // A suspect gets no time to enter the Service. Otherwise, a fault of all pods would seem to end at each
+        // election.
+        let is_overdue = self.fault().is_some_and(|fault| !fault.is_starting);
+        (is_overdue || self.suspicion.is_some()).then(|| exclusion.to_string())
+    }
+
     pub(super) fn take_events(&mut self) -> Vec<Event> {
         std::mem::take(&mut self.events)
     }

@@ -57,8 +57,8 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
         out.push("");
     }
     if was_asked {
-        let ready = replicas.iter().filter(|replica| replica.can_take_over());
-        let (answered, ready) = (count(replicas.len(), "replica"), count(ready.count(), "standby"));
+        let answered = count(replicas.len(), "replica");
+        let ready = count(replicas.iter().filter(|replica| replica.can_take_over()).count(), "standby");
         out.push(format_args!("{lock}: {answered} answered; {ready} can take over"));
     } else {
         out.push(format_args!("{lock}: the replicas are unknown, because no Redis node could be asked"));
@@ -84,7 +84,7 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
 }
 
 /// Describes why a replica does not serve, or might not as the leader.
-fn findings(replica: &ReplicaInfo) -> impl Iterator<Item = String> {
+fn findings(replica: &ReplicaInfo) -> Vec<String> {
     let Reachability { unfit, suspect_for_ms, blocks_rollout } = &replica.reachability;
     let findings = [
         unfit.as_ref().map(|reason| format!("unfit, because {reason}")),
@@ -92,7 +92,14 @@ fn findings(replica: &ReplicaInfo) -> impl Iterator<Item = String> {
         blocks_rollout.then(|| "rollouts skip its revision, until its pod is in the Service or deleted".to_owned()),
         replica.app_fault.as_ref().map(ToString::to_string),
     ];
-    findings.into_iter().flatten()
+    let mut findings = Vec::from_iter(findings.into_iter().flatten());
+
+    if let Some(reason) = &replica.unready
+        && !findings.iter().any(|finding| finding.contains(reason))
+    {
+        findings.insert(0, format!("not ready, because {reason}"));
+    }
+    findings
 }
 
 fn row(replica: &ReplicaInfo) -> [String; 7] {

@@ -231,6 +231,7 @@ fn start_auto_handover(
         service,
         watch: endpoints.watch.clone(),
         requests: endpoints.requests.clone(),
+        metrics: endpoints.metrics.clone(),
     };
     Some(tokio::spawn(handover.run(rules)))
 }

@@ -43,11 +43,14 @@ function series(panel: VizPanel) {
       .map((field) => ({
         name: getFieldDisplayName(field, frame, frames),
         color: getFieldSeriesColor(field, config.theme2).color,
-        points: field.values.filter(Number.isFinite).map((value: number) => ({
-          value,
-          text: formattedValueToString(field.display!(value)),
-          color: field.display!(value).color!,
-        })),
+        points: field.values
+          .map((value: number, index) => ({
+            time: frame.fields[0].values[index] as number,
+            value,
+            text: formattedValueToString(field.display!(value)),
+            color: field.display!(value).color!,
+          }))
+          .filter(({ value }) => Number.isFinite(value)),
       })),
   );
 }

@@ -299,7 +299,7 @@ fn every_dashboard_query_returns_the_documented_data_from_prometheus() {
         check_events(&overviews[1], &fleets[1], &snapshots);
         let all = open(&fleet, None, range);
         assert_eq!(["No leader", "Unknown"].map(|title| reading(panel(&all, title), END)), ["1 (red)", "1 (grey)"]);
-        let outages = points(panel(&all, "Locks without exactly one leader"));
+        let outages = points(panel(&all, "Locks without one ready leader"));
         let old = outages.filter(|(_, at, _)| *at < (END - HOUR.length - 60) as f64).count();
         assert_eq!(old, usize::from(END - range.length < OLD_OUTAGE), "an outage of one scrape in {range:?}");
     }

@@ -1,7 +1,7 @@
 //! The state of the app, as the gate and the user see it.
 
 use super::liveness::Liveness;
-use super::{Machine, Phase};
+use super::{Machine, Phase, Situation};
 use crate::app_fault::AppFault;
 use crate::clock::Moment;
 use crate::program::proxy::{AppState, Startup};
@@ -59,6 +59,20 @@ impl Machine {
         };
         let advice = if self.app.exits_on_failure { cause.advice_at_exit() } else { cause.advice().to_owned() };
         Some(AppFault { cause: text, failures: earlier.count, advice: Some(advice), is_starting })
+    }
+
+    /// Returns the cause of a present failure. An ordinary start or shutdown is none.
+    pub(in crate::program::app_health) fn unready(&self, situation: Situation) -> Option<String> {
+        if situation.is_ending {
+            return None;
+        }
+        // The failures of an earlier leadership say nothing about the next start.
+        if matches!(self.phase, Phase::Standby | Phase::Elected) {
+            return self.fault.as_ref().or(self.campaign.fault()).map(ToString::to_string);
+        }
+
+        let fault = self.explanation(situation.now)?;
+        (!fault.is_starting || fault.failures > 0).then_some(fault.cause)
     }
 
     /// Returns the state of a CMD whose checks have no result yet. Without the proxy, nothing else shows that.

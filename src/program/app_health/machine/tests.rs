@@ -292,3 +292,21 @@ fn a_late_check_does_not_open_the_gate_after_cmd_has_exited() {
         assert_eq!(machine.app_state(Moment::default()) == Some(AppState::Serving), is_serving, "{observation:?}");
     }
 }
+
+#[test]
+fn a_wrapper_is_unready_when_its_start_is_overdue_or_repeated_but_never_as_a_standby() {
+    let mut machine = Machine::new(wrapper(), None, Moment::default());
+    for (second, token, observations, is_unready) in [
+        (0, Some(1), vec![Started, refused()], false),
+        (60, Some(1), vec![refused()], true),
+        (61, Some(1), vec![Exited, EXIT_CODE_73], true),
+        (62, None, vec![Nothing], false),
+        (70, Some(2), vec![Started, refused()], true),
+        (71, Some(2), vec![Serving], false),
+    ] {
+        for observation in observations {
+            machine.handle(observation, at(second, token));
+        }
+        assert_eq!(machine.unready(at(second, token)).is_some(), is_unready, "{second}");
+    }
+}

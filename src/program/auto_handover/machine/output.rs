@@ -1,6 +1,7 @@
 //! The output of the state machine.
 
 use crate::app_fault::AppFault;
+use crate::metrics::HandoverCause;
 use redleader_core::name::Identity;
 
 /// The reason for a handover.
@@ -16,11 +17,11 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
-    pub(crate) const fn as_str(self) -> &'static str {
+    pub(crate) const fn label(self) -> HandoverCause {
         match self {
-            Self::AppUnready | Self::AppBroken => "app-unready",
-            Self::Unreachable => "unreachable",
-            Self::Rollout => "rollout",
+            Self::AppUnready | Self::AppBroken => HandoverCause::AppUnready,
+            Self::Unreachable => HandoverCause::Unreachable,
+            Self::Rollout => HandoverCause::Rollout,
         }
     }
 }

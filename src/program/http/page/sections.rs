@@ -87,20 +87,31 @@ impl<'a> Sections<'a> {
 
     /// Renders this replica's role. A replica does not track the others, so only a standby knows that one exists.
     fn replica(&self) -> String {
-        let (leadership, watch) = (&self.leadership, &self.endpoints.watch);
+        let leadership = &self.leadership;
+        let watch = &self.endpoints.watch;
+        let unready = watch.unready();
+
         let may_campaign = watch.not_campaigning(leadership, self.now).is_none();
-        let role = match leadership.belief(self.now) {
-            Some(_) => badge("good", "Holds the lock"),
-            None if may_campaign && self.reaches_quorum() && self.voters() >= leadership.quorum => {
-                badge("good", "Standby, ready to take over")
-            }
-            None => badge("warn", "Standby, not ready to take over"),
+        let can_win = may_campaign && self.reaches_quorum() && self.voters() >= leadership.quorum;
+        let role = match (leadership.belief(self.now), &unready) {
+            (Some(_), None) => badge("good", "Holds the lock"),
+            (Some(_), Some(_)) => badge("bad", "Holds the lock, but is not ready"),
+            (None, None) if can_win => badge("good", "Standby, ready to take over"),
+            (None, _) => badge("warn", "Standby, not ready to take over"),
         };
+
+        let mut reason = watch.reason(leadership, self.now);
+        if let Some(unready) = unready
+            && !reason.contains(&unready)
+        {
+            reason = format!("{reason}; {unready}");
+        }
+
         let content = format!(
             "{role}<p class=\"name\">{}</p><p class=\"current\">{}</p>\
              <p class=\"faint\">To find other standbys, run <code>redleader replicas</code>.</p>",
             escape(self.identity()),
-            escape(&watch.reason(leadership, self.now))
+            escape(&reason)
         );
         section("replica", "This replica", &content)
     }

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 
 use super::grafana::{HOUR, View, last_value, panel, points, reading};
 use super::week::END;
-use crate::monitoring::dashboards::{FLEET, OVERVIEW, expanded};
+use crate::monitoring::dashboards::{FLEET, OVERVIEW, expanded, list};
 use test_support::Prometheus;
 
 const START: u64 = END - 1800;
@@ -53,6 +53,7 @@ fn metrics(pod: &str, at: u64) -> Vec<(&'static str, String, f64)> {
         ("fencing_token", String::new(), (START + current.during.start) as f64),
         ("transitions_total", r#",event="elected""#.into(), own().count() as f64),
         ("stepdowns_total", r#",reason="resign""#.into(), resigned as f64),
+        ("automatic_handovers_total", r#",cause="unreachable""#.into(), f64::from(pod == "b" && resigned > 0)),
         ("failover_gap_seconds_count", String::new(), own().count() as f64),
         ("failover_gap_seconds_sum", String::new(), own().map(|led| led.gap).sum()),
         ("failover_gap_seconds_bucket", r#",le="1""#.into(), own().filter(|led| led.gap <= 1.0).count() as f64),
@@ -114,10 +115,10 @@ fn leader_changes_look_the_same_under_each_scrape_configuration() {
     let [overview, fleet] = [OVERVIEW, FLEET].map(expanded);
     for lock in ["plain", "role-label", "two-scrapers"] {
         let read = |title, at| reading(&open(&prometheus, &overview, title, lock, at), START + at);
-        let changes = [240, 540, 1140, 1440].map(|at| read("Last leader change", at));
+        let changes = [240, 540, 840, 1140, 1440].map(|at| read("Last leader change", at));
         assert_eq!(
             changes,
-            ["None in this time range", "Step-down: resign", "Leader disappeared", "Handover"],
+            ["None in this time range", "Step-down: resign", "Handover: unreachable", "Leader disappeared", "Handover"],
             "{lock}"
         );
         assert_eq!([285, 300, 315].map(|at| read("Lock holder", at)), ["a (blue)", "b (blue)", "b (blue)"], "{lock}");
@@ -127,6 +128,15 @@ fn leader_changes_look_the_same_under_each_scrape_configuration() {
         assert_eq!(bars(&fleet, "Elections"), [1.0; 5], "{lock}");
         assert_eq!(bars(&overview, "Step-downs by reason"), [1.0; 2], "{lock}");
         assert_eq!(bars(&overview, "Time without a leader"), LEADERSHIPS.map(|led| led.gap), "{lock}");
+
+        // The last sample of a former leader still says that it leads.
+        let history = at_end(&overview, "Lock holder history");
+        let rows = list(&history["targets"][1]["series"]);
+        let mut steps =
+            Vec::from_iter(rows.flat_map(|row| list(&row["points"])).map(|point| point[0].as_f64().unwrap()));
+        steps.sort_by(f64::total_cmp);
+        assert!(steps.len() > 100 && steps.windows(2).all(|pair| pair[1] - pair[0] == 15.0), "{lock}: {steps:?}");
+
         // The first election came before the first scrape.
         assert_eq!(last_value(&at_end(&fleet, "Locks, worst first"), "Elections (1 h)", END), Some(4.0), "{lock}");
     }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::grafana::{HOUR, View, last_value, panel, reading};
 use super::week::END;
-use crate::monitoring::dashboards::{FLEET, OVERVIEW, expanded};
+use crate::monitoring::dashboards::{FLEET, OVERVIEW, expanded, list};
 use test_support::Prometheus;
 
 const POD: &str = "my-app-7d9f8c6b5d-x2x4q";
@@ -13,6 +13,7 @@ const POD: &str = "my-app-7d9f8c6b5d-x2x4q";
 #[derive(Clone, Copy)]
 enum Role {
     Leads,
+    LeadsUnready,
     /// A standby that observes this holder, which may be none.
     Observes(&'static str),
     /// A standby that observes another elector, and knows its name.
@@ -42,14 +43,16 @@ fn samples(lock: &str, replicas: &[Replica], at: u64, text: &mut String) {
                 add("holder_info", &held_by("foreign"), 1);
                 add("foreign_holder_info", &held_by(holder), 1);
             }
-            Role::Leads => {
+            Role::Leads | Role::LeadsUnready => {
                 add("holder_info", &held_by(pod), 1);
                 add("fencing_token", &of_lock, 7 + index as u64);
                 add("leader_since_timestamp_seconds", &of_lock, END - [900, 600][index]);
                 add("last_extend_timestamp_seconds", &of_lock, at);
             }
         }
-        add("is_leader", &of_lock, matches!(role, Role::Leads).into());
+        add("is_leader", &of_lock, matches!(role, Role::Leads | Role::LeadsUnready).into());
+        // An unready standby must not change the state of the lock.
+        add("unready", &of_lock, (!matches!(role, Role::Leads)).into());
         // One extend fails a minute before the end.
         let failed = u64::from(index == 0 && at > END - 60);
         for (metric, value) in [("attempts_total", 1), ("duration_seconds_count", 1), ("duration_seconds_sum", 6)] {
@@ -68,7 +71,7 @@ fn samples(lock: &str, replicas: &[Replica], at: u64, text: &mut String) {
 
 /// Returns replicas with the expected lock state, *Lock holder* and *Backend health*.
 fn cases() -> Vec<(Vec<Replica>, [String; 3])> {
-    use Role::{Gone, Leads, Names, Observes};
+    use Role::{Gone, Leads, LeadsUnready, Names, Observes};
     let case = |replicas: &[Replica], [state, holder]: [&str; 2], backend: &str| {
         (replicas.to_vec(), [state, holder, backend].map(|text| text.replace("POD", POD)))
     };
@@ -80,7 +83,8 @@ fn cases() -> Vec<(Vec<Replica>, [String; 3])> {
         case(&[(Leads, "+")], leader, "Redis healthy (blue)"),
         case(&[(Leads, "++-")], leader, "No spare Redis node (orange)"),
         case(&[(Leads, "++++q")], leader, "Redis node unavailable (orange)"),
-        case(&[(Leads, "+++"), (Observes(""), "---")], leader, "Redis node unavailable (orange)"),
+        case(&[(Leads, "+++"), (Observes(""), "---")], leader, "Redis partly reachable (orange)"),
+        case(&[(Leads, "+"), (Observes(""), "-")], leader, "Redis partly reachable (orange)"),
         case(&[(Observes(""), "+--")], nobody, "No Redis quorum (red)"),
         case(&[(Leads, "L+"), (Observes(""), "L-")], leader, "Lease partly reachable (orange)"),
         case(&[(Observes(""), "Lq")], nobody, "Lease in quarantine (orange)"),
@@ -94,6 +98,7 @@ fn cases() -> Vec<(Vec<Replica>, [String; 3])> {
     for (nodes, healthy) in [("+++", "Redis healthy (blue)"), ("L+", "Lease healthy (blue)")] {
         cases.extend([
             case(&[(Leads, nodes), (Observes(POD), nodes)], leader, healthy),
+            case(&[(LeadsUnready, nodes)], ["Leader not ready (red)", "Not ready: POD (red)"], healthy),
             case(&[(Leads, nodes), (Leads, nodes)], two, healthy),
             case(&[(Observes(""), nodes)], nobody, healthy),
             case(&[(Observes("foreign"), nodes)], foreign, healthy),
@@ -127,10 +132,14 @@ fn each_state_has_its_text_and_colour_on_both_backends() {
         ] {
             assert_eq!(&reading(panel(board, title), END), expected, "{lock}: {title}");
         }
-        for title in ["Two leaders", "No leader", "Unknown", "Held by another elector"] {
+        for title in ["Two leaders", "No leader", "Leader not ready", "Unknown", "Held by another elector"] {
             let count = last_value(panel(&fleet, title), "locks", END);
             assert_eq!(count, Some(state.starts_with(title).into()), "{lock}: {title}");
         }
+        let bars = list(&panel(&overview, "Lock holder history")["targets"][1]["series"]).count();
+        assert_eq!(bars == 2, state.starts_with("Two leaders"), "{lock}");
+        let nodes = reading(panel(&overview, "Backend health history"), END);
+        assert_eq!(nodes == "Unavailable to some replicas (purple)", backend.contains("partly"), "{lock}: {nodes}");
         let unhealthy = last_value(panel(&fleet, "Unhealthy backend"), "locks", END);
         assert_eq!(unhealthy, Some((backend.ends_with("(orange)") || backend.ends_with("(red)")).into()), "{lock}");
         if !matches!(replicas[0].0, Role::Gone) {

@@ -238,3 +238,32 @@ fn three_replicas_that_never_enter_the_service_hand_over_at_most_30_times_an_hou
         assert!(most <= 30, "{handovers:?}");
     }
 }
+
+#[test]
+fn a_confirmed_exclusion_makes_a_leader_unready_but_suspicion_alone_does_not() {
+    let mut replica = excluded(Exclusion::RoleMissing);
+    assert_eq!(replica.machine.unready(), None);
+    replica.run(5);
+    assert_eq!(replica.machine.unready(), Some(Exclusion::RoleMissing.to_string()));
+
+    replica.wait();
+    assert!(replica.is_suspect() && replica.machine.unready().is_none());
+    replica.elect();
+    assert!(replica.machine.unready().is_some());
+}
+
+#[test]
+fn an_unfit_standby_is_unready_unless_it_shuts_down() {
+    for (exclusion, is_draining, expected) in [
+        (NOT_READY, false, true),
+        (NOT_READY, true, false),
+        (Exclusion::Terminating, false, false),
+        (Exclusion::Deleted, true, true),
+    ] {
+        let mut replica = Replica::new(None, Vec::new());
+        replica.situation.pod = Some(Membership::unfit(exclusion));
+        replica.situation.is_draining = is_draining;
+        replica.see(other("b"));
+        assert_eq!(replica.machine.unready().is_some(), expected);
+    }
+}
