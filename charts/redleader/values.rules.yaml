@@ -1,5 +1,8 @@
 # Defaults and validation rules for this chart's own values. The library's _rules.tpl has the rest, and the format.
 
+# The default termination grace period grows with the timers. Other charts may not render the computed period.
+growsTerminationPeriod: true
+
 defaults:
   app:
     securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

@@ -227,8 +227,8 @@ nodes:
   # The server executable in that image.
   command: valkey-server
   # Name of a Secret with the nodes' password under the key `password` (printable ASCII without spaces, quotes or
-  # backslashes; a trailing newline is dropped). By default the first install generates one, which requires cluster
-  # access, so provide your own with Argo CD or `helm template`.
+  # backslashes; a trailing newline is dropped). By default the first install generates one. Provide your own with
+  # Argo CD or `helm template`, which generate another each time.
   existingSecret: ""
   persistence:
     # Store the Redis nodes' data on persistent volumes. This is optional: data loss costs one quarantine, like any
@@ -267,7 +267,7 @@ nodes:
   # Replaces the default spread over Kubernetes nodes and zones. A constraint without a `labelSelector` selects the
   # Redis pods.
   topologySpreadConstraints: null
-  # Priority class of the Redis pods.
+  # Priority class of the Redis pods. Set it at least as high as `priorityClassName`, which they do not inherit.
   priorityClassName: ""
   # Redis nodes on one Kubernetes node fail together. `ScheduleAnyway` spreads them where possible. `DoNotSchedule` lets
   # their number differ by at most one between Kubernetes nodes, including tainted ones, so with two it allows 2 + 1.
@@ -339,7 +339,7 @@ affinity: {}
 # Replaces the default spread over Kubernetes nodes and zones. A constraint without a `labelSelector` selects the
 # replicas.
 topologySpreadConstraints: null
-# Priority class of the replicas.
+# Priority class of the replicas. Set `nodes.priorityClassName` too, or other pods can preempt the Redis nodes.
 priorityClassName: ""
 
 ## Rollouts and termination
@@ -365,8 +365,8 @@ handoverDelay: ""
 # after `terminationGracePeriodSeconds`.
 stopTimeout: 10s
 # The pod's termination grace period. The chart checks that it covers drain (5 s), stopTimeout or handoverDelay, and the
-# election's shutdown. Defaults to 30, or 40 on a Lease. With `proxy.enabled` it must cover two drain timeouts too,
-# and the default also covers the start of the successor's app.
+# election's shutdown. Defaults to that minimum, but at least 30, or 40 on a Lease. With `proxy.enabled` it must cover
+# two drain timeouts too, and the default also covers the start of the successor's app.
 terminationGracePeriodSeconds: null
 
 ## Election timing

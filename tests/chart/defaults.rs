@@ -127,3 +127,54 @@ fn the_notes_warn_of_a_worker_that_runs_on_every_replica() {
         assert_eq!(notes.contains("runs on every replica"), !is_wrapped, "{notes}");
     }
 }
+
+#[test]
+#[ignore = "needs Helm"]
+fn only_the_default_termination_grace_period_of_the_chart_grows() {
+    for (ttl, seconds) in [("8s", 30), ("12s", 31), ("1m", 83)] {
+        let manifest = render(MAIN, &[APP, &format!("ttl={ttl}")]).unwrap();
+        assert!(manifest.contains(&format!("terminationGracePeriodSeconds: {seconds} ")), "{ttl}: {manifest}");
+    }
+    for (chart, values) in [(MAIN, "ttl=12s,terminationGracePeriodSeconds=30"), (OWN, "ttl=12s")] {
+        assert!(render(chart, &[APP, values]).unwrap_err().contains("raise it to 31"), "{chart}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn argo_cd_skips_the_four_objects_of_the_wait_hook_if_only_the_leader_is_ready() {
+    let worker = "mode=readiness,wrap.enabled=true,app.command={a},app.port=null";
+    for (values, count) in [("mode=readiness", 4), ("mode=gate", 4), ("mode=label", 0), (worker, 0)] {
+        let manifest = render(MAIN, &[APP, values]).unwrap();
+        assert_eq!(manifest.matches("argocd.argoproj.io/hook: Skip").count(), count, "{values}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_redis_pods_mount_only_the_generated_secret() {
+    let mount = "mountPath: /etc/redleader-password";
+    assert!(render(MAIN, &[APP]).unwrap().contains(mount));
+    assert!(!render(MAIN, &[APP, "nodes.existingSecret=own"]).unwrap().contains(mount));
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_notes_advise_a_priority_class_for_the_redis_pods() {
+    for (class, warns) in [("", true), ("high", false)] {
+        let values =
+            json!({"redis": {"addresses": []}, "priorityClassName": "high", "nodes": {"priorityClassName": class}});
+        assert_eq!(notes(&values).contains("nodes.priorityClassName=high"), warns);
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_notes_or_the_error_name_the_unknown_port_of_a_probe() {
+    for (port, warns) in [(json!("http"), true), (json!("app"), false), (json!("db"), false), (json!(81), false)] {
+        let notes = notes(&json!({"wrap": {"enabled": false}, "app": {"readinessProbe": {"httpGet": {"port": port}}}}));
+        assert_eq!(notes.contains("app.readinessProbe names the unknown port"), warns, "{notes}");
+    }
+    let error = render(OWN, &[APP, "rolloutHandover=true,app.readinessProbe.httpGet.port=http"]).unwrap_err();
+    assert!(error.contains("unknown port http"), "{error}");
+}

@@ -6,6 +6,7 @@ mod chart_safety;
 mod chart_values;
 mod component;
 mod partitions;
+mod delivery;
 mod dns;
 mod events;
 mod from_last_release;
@@ -52,6 +53,7 @@ use crate::case::Case;
 pub fn all() -> Vec<Case> {
     [
         upgrades::CASES,
+        delivery::CASES,
         gated::CASES,
         unreachable::CASES,
         operations::CASES,

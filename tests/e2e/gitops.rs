@@ -1,5 +1,10 @@
-//! Installs a chart like Argo CD: it renders without cluster access, and then applies the pre-hooks, the other objects
-//! and the post-hooks.
+//! Syncs a chart like Argo CD, which the test cluster cannot run. It follows `pkg/sync` of
+//! <https://github.com/argoproj/gitops-engine> at 5baed56:
+//!
+//! - The chart is rendered without cluster access, and Helm's hooks for installs and upgrades run at every sync.
+//! - An object with `argocd.argoproj.io/hook: Skip` belongs to no phase (`sync_phase.go`).
+//! - The next phase waits until the applied objects are healthy, without a timeout. If no phase follows, the sync ends
+//!   at once (`sync_context.go`).
 
 use std::path::Path;
 
@@ -7,9 +12,11 @@ use serde_json::{Value, json};
 
 use crate::cluster::{feed, must_succeed};
 use crate::pod::{condition, name};
+use crate::readiness_examples::Examples;
 use crate::release::{LONG, Release, render};
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 
+const ARGO_HOOK: &str = "argocd.argoproj.io/hook";
 const HOOK: &str = "helm.sh/hook";
 const WEIGHT: &str = "helm.sh/hook-weight";
 const DELETE_POLICY: &str = "helm.sh/hook-delete-policy";
@@ -19,12 +26,25 @@ pub fn sync(release: &Release<'_>, chart: &Path) {
     let mut words = vec![release.name.clone(), "-n".into(), release.name.clone()];
     words.extend(release.values.iter().flat_map(|value| ["--set".to_owned(), value.clone()]));
     let manifest = render(release.cluster, chart, &words).unwrap_or_else(|err| panic!("{}: {err}", chart.display()));
-    let objects = parsed(release, &manifest);
+    let mut objects = parsed(release, &manifest);
+    objects.retain(|object| annotation(object, ARGO_HOOK) != "Skip");
     let (hooks, rest): (Vec<Value>, Vec<Value>) =
         objects.into_iter().partition(|object| !annotation(object, HOOK).is_empty());
-    run(release, &hooks, "pre-");
+
+    run(release, &in_phase(&hooks, "pre-"));
     apply(release, &rest);
-    run(release, &hooks, "post-");
+
+    let post_sync = in_phase(&hooks, "post-");
+    if !post_sync.is_empty() {
+        wait_until("the Deployment is healthy, which PostSync hooks wait for", LONG, || health(release) == "Healthy");
+        run(release, &post_sync);
+    }
+}
+
+/// Returns the status of the release's Deployment, with the manual's health check.
+pub fn health(release: &Release<'_>) -> String {
+    let path = format!("/apis/apps/v1/namespaces/{0}/deployments/{0}", release.name);
+    Examples::of(release).health(release, &release.cluster.get(&path).expect("the Deployment exists"))
 }
 
 /// Parses a manifest's objects.
@@ -42,8 +62,8 @@ fn annotation<'a>(object: &'a Value, key: &str) -> &'a str {
     object["metadata"]["annotations"][key].as_str().unwrap_or_default()
 }
 
-/// Runs one phase's hooks in order of weight, and waits for each Job to finish.
-fn run(release: &Release<'_>, hooks: &[Value], phase: &str) {
+/// Returns one phase's hooks in order of weight.
+fn in_phase<'a>(hooks: &'a [Value], phase: &str) -> Vec<&'a Value> {
     let is_due = |hook: &&Value| {
         annotation(hook, HOOK)
             .split(',')
@@ -52,7 +72,12 @@ fn run(release: &Release<'_>, hooks: &[Value], phase: &str) {
     let mut due: Vec<&Value> = hooks.iter().filter(is_due).collect();
     // Within a weight, create a Job's dependencies before the Job.
     due.sort_by_key(|hook| (annotation(hook, WEIGHT).parse().unwrap_or(0), hook["kind"] == "Job"));
-    for hook in &due {
+    due
+}
+
+/// Runs hooks, and waits for each Job to finish.
+fn run(release: &Release<'_>, due: &[&Value]) {
+    for hook in due {
         remove(release, hook, "before-hook-creation");
         apply(release, &[(*hook).clone()]);
         if hook["kind"] == "Job" {

@@ -49,6 +49,7 @@ mod node;
 mod pod;
 mod poller;
 mod pooled_client;
+mod readiness_examples;
 mod release;
 mod released;
 mod extend_times;

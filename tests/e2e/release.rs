@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::caller::call;
 use crate::cluster::{Cluster, IMAGE, NODE, WEB, feed, must_succeed, package};
 use crate::pod::{self, address, condition, name, report, signal, slow_report, wait_for_process};
-use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
 
 /// A timeout that exceeds the slowest pod start on a busy host.
 pub const LONG: Duration = Duration::from_secs(120);
@@ -190,6 +190,13 @@ impl<'a> Release<'a> {
             let is_new = status["updatedReplicas"] == *wanted && status["replicas"] == *wanted;
             (is_observed && is_new && *wanted == self.all_pods().len()).then_some(())
         });
+    }
+
+    /// Waits until a pod's app cannot start for lack of its image.
+    #[track_caller]
+    pub fn wait_for_missing_image(&self) {
+        let lacks_image = |pod: &Value| pod["status"].to_string().contains("ErrImageNeverPull");
+        wait_until("a new pod lacks its image", LONG, || self.pods().iter().any(lacks_image));
     }
 
     /// Makes this leader resign with `kubectl exec`, and waits for the next leader.

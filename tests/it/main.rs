@@ -53,6 +53,7 @@ mod network {
 
 /// Redis nodes that fail, lose data, fail over or lack a command.
 mod servers {
+    mod bundled;
     mod data_loss;
     pub mod histories;
     mod emulated;

@@ -56,8 +56,13 @@
   {{- else if and .Values.extraContainers (not (include "redleader.readsPod" .)) -}}
     cannot see the readiness of extraContainers in mode readiness: set publish.label, or use mode gate
   {{- else if $unsupported -}}
-    cannot run {{ first $unsupported }} in mode readiness: set publish.label, use mode gate,
-    {{- " or use httpGet or tcpSocket on a port of the app" }}
+    {{- $key := first $unsupported | trimPrefix "app." -}}
+    {{- with include "redleader.unknownProbePort" (dict "context" . "key" $key) -}}
+      cannot run a probe, because {{ . }}
+    {{- else -}}
+      cannot run app.{{ $key }} in mode readiness: set publish.label, use mode gate,
+      {{- " or use httpGet or tcpSocket on a port of the app" }}
+    {{- end -}}
   {{- end -}}
 {{- end -}}
 

@@ -1,4 +1,4 @@
-{{/* redleader's containers in a pod spec. tests/fixtures/own-chart shows how to use them in your own chart. */}}
+{{/* redleader's containers in a pod spec. examples/chart shows how to use them in your own chart. */}}
 
 {{/*
 Returns the initContainers entry. It is the sidecar, which starts before the app and stops after it. With wrap.enabled

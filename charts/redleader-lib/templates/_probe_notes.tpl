@@ -9,6 +9,10 @@
         {{- $note = include "redleader.usedProbeNotes" (dict "context" $ "key" $key "probe" $probe) -}}
       {{- end -}}
       {{- $notes = append $notes $note -}}
+    {{- else -}}
+      {{- with include "redleader.unknownProbePort" (dict "context" $ "key" $key) -}}
+        {{- $notes = append $notes (print "WARNING: " . ".") -}}
+      {{- end -}}
     {{- end -}}
   {{- end -}}
   {{- compact $notes | join "\n" -}}

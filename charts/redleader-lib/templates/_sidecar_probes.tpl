@@ -93,3 +93,21 @@ The sidecar cannot run {{ join " or " $probes.unsupported }}, so {{ $counts }}, 
 Set publish.label or appReady.check, or see docs/guides/app-failures.md#app-detection for the probes that it can run.
   {{- end -}}
 {{- end -}}
+
+{{/* Returns a message if a probe names a port that the values lack. (dict "context" CONTEXT "key" KEY) */}}
+{{- define "redleader.unknownProbePort" -}}
+  {{- $names := list -}}
+  {{- range include "redleader.containerPorts" .context | fromYamlArray -}}
+    {{- $names = append $names .name -}}
+  {{- end -}}
+
+  {{- $probe := get .context.Values.app .key | default dict -}}
+  {{- $handler := $probe.httpGet | default $probe.tcpSocket -}}
+  {{- if kindIs "map" $handler -}}
+    {{- $port := toString $handler.port -}}
+    {{- if and (regexMatch `^[a-z\d-]*[a-z][a-z\d-]*$` $port) (not (has $port $names)) -}}
+      {{- print "app." .key " names the unknown port " $port ": "
+        "add that name to app.ports, or use the port's number, or the name app for app.port" -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}

@@ -9,6 +9,9 @@
   {{- if not (kindIs "invalid" $values.terminationGracePeriodSeconds) -}}
     {{- $period = int64 $values.terminationGracePeriodSeconds -}}
   {{- end -}}
+  {{- if $values.growsTerminationPeriod -}}
+    {{- $period = max $period $needed -}}
+  {{- end -}}
 
   {{- if ge $period $needed -}}
     {{- $period -}}

@@ -35,6 +35,9 @@ rules come from _rules.tpl and the chart's values.rules.yaml.
     {{- include "redleader.checkLeaseKeys" (dict "lease" $values.lease "given" $givenLease) -}}
 
     {{- include "redleader.markOldRequests" $values -}}
+    {{- if and $chart.growsTerminationPeriod (kindIs "invalid" $values.terminationGracePeriodSeconds) -}}
+      {{- $_ := set $values "growsTerminationPeriod" true -}}
+    {{- end -}}
     {{- include "redleader.deriveValues" $values -}}
     {{- include "redleader.mergePullSecrets" $values -}}
 

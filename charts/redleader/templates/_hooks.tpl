@@ -2,6 +2,7 @@
 One-off pods for hooks and `helm test`, which the values `errands.*` configure. These templates take
   (dict "context" CONTEXT "name" NAME "hook" HOOK "rules" RULES)
 where RULES are the pod's RBAC rules as YAML. A pod without rules gets no service account of its own.
+The optional key "annotations" applies to all of the hook's objects.
 */}}
 
 {{/* The component keeps its released name, which users' NetworkPolicies may select. */}}
@@ -16,7 +17,7 @@ app.kubernetes.io/component: errand
 {{- $hook := dict "helm.sh/hook" .hook "helm.sh/hook-weight" (.weight | default "0") "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
 {{- if not .weight }}{{ $_ := set $hook "helm.sh/hook-output-log-policy" "hook-failed" }}{{ end -}}
 {{- $pod := ternary (include "redleader.hookPodMetadata" .context | fromYaml) dict (.isPod | default false) -}}
-{{- $annotations := include "redleader.overlay" (list $pod.annotations $hook) | fromYaml -}}
+{{- $annotations := include "redleader.overlay" (list $pod.annotations $hook .annotations) | fromYaml -}}
 {{- include "redleader.metadata" (dict "context" .context "name" .name "labels" $pod.labels "annotations" $annotations) -}}
 {{- end -}}
 

@@ -32,44 +32,12 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {{- $metadata | nindent 2 }}
 data:
-  # Starts an independent Redis node, without replication or eviction. The configuration and password are passed on
-  # standard input, because other processes can read command-line arguments.
+  # The settings are part of the script, because pods of an earlier revision run it too when their container restarts.
   start: |
-    # Like redleader, drop what an editor adds: one line end and a byte order mark.
-    line_end=$(printf '\n.')
-    PASSWORD=${PASSWORD%"${line_end%.}"}
-    PASSWORD=${PASSWORD%"$(printf '\r')"}
-    PASSWORD=${PASSWORD#"$(printf '\357\273\277')"}
-    case "$PASSWORD" in
-    "" | *[!!-~]* | *[\"\'\\]*)
-        echo "the password in the Secret {{ include "redleader.passwordSecret" . }} has to be one line of ASCII, without spaces, quotes and backslashes" >&2
-        exit 64
-        ;;
-    esac
-    {{- if not .Values.nodes.persistence.enabled }}
-    # An emptyDir outlives a reboot, and the server does not start with a file that a power cut has damaged. The file has
-    # the largest fencing token, so it is discarded only if it cannot be repaired. Redis 6.2 has no manifest.
-    check={{ trimSuffix "-server" .Values.nodes.command }}-check-aof
-    for file in /data/appendonlydir/appendonly.aof.manifest /data/appendonly.aof; do
-        if [ -e "$file" ] && command -v "$check" >/dev/null && ! echo y | "$check" --fix "$file"; then
-            echo "the append-only file cannot be repaired: starting without data" >&2
-            rm -rf /data/appendonlydir /data/appendonly.aof
-        fi
-    done
-    {{- end }}
-    exec {{ .Values.nodes.command }} - <<END
-    bind * -::*
-    port 6379
-    dir /data
-    appendonly yes
-    # After a rollback, an older server could not load the snapshot format of Valkey 9 from a persistent volume.
-    aof-use-rdb-preamble no
-    save ""
-    maxmemory-policy noeviction
-    maxclients 4096
-    tcp-keepalive 30
-    requirepass $PASSWORD
-    END
+    server={{ .Values.nodes.command | squote }}
+    secret={{ include "redleader.passwordSecret" . | squote }}
+    repairs_data={{ not .Values.nodes.persistence.enabled }}
+    {{- .Files.Get "files/start-redis.sh" | trim | nindent 4 }}
 ---
 # The StatefulSet's headless Service.
 apiVersion: v1
@@ -138,7 +106,14 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: configuration, mountPath: /etc/redleader-node, readOnly: true}
+            {{- if not .Values.nodes.existingSecret }}
+            - {name: password, mountPath: /etc/redleader-password, readOnly: true}
+            {{- end }}
       volumes:
+        {{- if not .Values.nodes.existingSecret }}
+        - name: password
+          secret: {secretName: {{ $name }}, defaultMode: 0444}
+        {{- end }}
         - name: configuration
           configMap: {name: {{ $name }}}
         {{- if not .Values.nodes.persistence.enabled }}

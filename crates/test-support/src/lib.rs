@@ -95,7 +95,9 @@ pub use temp::TempDir;
 pub use test_model::figures::{self, figure, numeric_setting, percentile, setting};
 pub use timers::{Timers, longest_stall, measure_stalls, with_timers, with_timers_from};
 pub use tunnel::Tunnel;
-pub use wait::{AT_ONCE, BRIEF, LONG, SLOW, SOON, boot_micros, boot_ms, eventually, let_time_pass, stays_true};
+pub use wait::{
+    AT_ONCE, BRIEF, LONG, SLOW, SOON, boot_micros, boot_ms, eventually, let_time_pass, stays_true, wait_until,
+};
 
 /// Returns the root of the repository.
 pub fn repository() -> &'static std::path::Path {

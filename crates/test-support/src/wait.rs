@@ -56,6 +56,12 @@ pub fn eventually<T>(what: &str, deadline: Duration, mut poll: impl FnMut() -> O
     }
 }
 
+/// Polls `holds` until it returns true. Panics with `what` if that takes longer than `deadline`.
+#[track_caller]
+pub fn wait_until(what: &str, deadline: Duration, mut holds: impl FnMut() -> bool) {
+    eventually(what, deadline, || holds().then_some(()));
+}
+
 /// Polls `poll` until it returns a value, for at most `duration`.
 pub fn within<T>(duration: Duration, mut poll: impl FnMut() -> Option<T>) -> Option<T> {
     let began = clock::now();

@@ -104,8 +104,8 @@ fn invalid_values_are_rejected(cluster: &Cluster) {
         (&["mode=readiness", "strategy.type=RollingUpdate", APP], "use Recreate"),
         (&["mode=readiness", "ttl=5s", APP], "raise ttl above 5.5s"),
         (&["mode=gate", "ttl=5s", APP], "raise ttl above 5.5s"),
-        (&["stopTimeout=25s", APP], "raise it to 41"),
-        (&["ttl=30s", APP], "raise it to 50"),
+        (&["stopTimeout=25s,terminationGracePeriodSeconds=30", APP], "raise it to 41"),
+        (&["ttl=30s,terminationGracePeriodSeconds=30", APP], "raise it to 50"),
         (&["wrap.enabled=true", "app.image=a"], "needs app.command"),
         (&["app.port=80"], "app.image is missing"),
         (&["redis.addresses={a:1,b:1,A:1}"], "names a node twice"),
@@ -272,7 +272,6 @@ fn termination_times(cluster: &Cluster, words: &[&str]) -> Result<(u64, u64), St
 }
 
 fn grace_period_covers_shutdown(cluster: &Cluster) {
-    let (mut accepted, mut rejected) = (0, 0);
     let numbers = ["", "ttl=4s", "ttl=11s", "ttl=12s", "ttl=1m30s", "stopTimeout=1ms", "stopTimeout=13s"];
     let more = ["stopTimeout=15s", "stopTimeout=2m", "handoverDelay=20s", "nodeTimeout=1s", "nodeTimeout=1s,ttl=11s"];
     for (index, number) in numbers.into_iter().chain(more).enumerate() {
@@ -281,18 +280,10 @@ fn grace_period_covers_shutdown(cluster: &Cluster) {
             sample("chart-sum with both a sidecar and the wrapper for each value", [APP, WRAP], |app| *app == app_in_ci)
         {
             let words = ["r", "-s", "templates/deployment.yaml", "--set", "mode=label", "--set", app, "--set", number];
-            let seconds = match termination_times(cluster, &words) {
-                Ok((needed, given)) => {
-                    assert!(needed <= given, "{words:?}: {needed} ms do not fit into {given} ms");
-                    accepted += 1;
-                    needed.div_ceil(1000)
-                }
-                Err(err) => {
-                    rejected += 1;
-                    let (_, after) = err.split_once(": raise it to ").unwrap_or_else(|| panic!("{words:?}: {err}"));
-                    after.split(',').next().and_then(|word| word.parse().ok()).expect("the error names the minimum")
-                }
-            };
+            let (needed, default) = termination_times(cluster, &words).unwrap_or_else(|err| panic!("{words:?}: {err}"));
+            let seconds = needed.div_ceil(1000);
+            assert_eq!(default, seconds.max(30) * 1000, "{words:?}");
+
             // The required number is accepted, and one less is rejected.
             let given = |seconds: u64| format!("terminationGracePeriodSeconds={seconds}");
             let (enough, short) = (given(seconds), given(seconds - 1));
@@ -303,11 +294,6 @@ fn grace_period_covers_shutdown(cluster: &Cluster) {
                 .expect_err("one second less is rejected");
         }
     }
-    assert!(accepted > 0 && rejected > 0);
-    figure(
-        "termination grace period",
-        &format!("{accepted} sets of values fit the default, {rejected} are rejected with the minimum"),
-    );
 }
 
 /// Validates the chart's monitoring objects against the Prometheus operator's CRDs.

@@ -1,6 +1,5 @@
 //! Checks how common deployment tools and standard cluster alerts treat the chart's defaults.
 
-mod documented;
 pub mod kube_state;
 pub mod replay;
 
@@ -11,11 +10,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use self::documented::Examples;
-use self::replay::{Alert, names};
+use self::replay::names;
 use crate::case::{Case, not_run};
 use crate::cluster::{Cluster, cache, must_succeed, seconds_since};
 use crate::pod::condition_of;
+use crate::readiness_examples::Examples;
 use crate::release::{LONG, Release};
 use crate::released::tag;
 use test_support::figures::figure;
@@ -176,9 +175,9 @@ fn only_the_leader_is_ready(cluster: &Cluster) {
         let fired = replay::firing(cluster, &replay::rules(), &state, &release.name);
         assert_eq!(names(&fired), BTreeSet::from([FIRED[0], FIRED[2]]), "of {}: {fired:#?}", release.name);
         for alert in &fired {
-            assert_eq!(examples.receiver(&release, alert), "nobody", "{alert:?}");
-            let other = alert.labels.iter().map(|label| label.replace("f1-", "another-")).collect();
-            assert_eq!(examples.receiver(&release, &Alert { labels: other }), "team", "of another release: {alert:?}");
+            assert_eq!(examples.receiver(&release, &alert.labels), "nobody", "{alert:?}");
+            let other: Vec<_> = alert.labels.iter().map(|label| label.replace("f1-", "another-")).collect();
+            assert_eq!(examples.receiver(&release, &other), "team", "of another release: {alert:?}");
         }
         let deployment = deployment(&release).expect("the release is installed");
         assert_eq!(deployment["spec"]["progressDeadlineSeconds"], i32::MAX, "the progress deadline is disabled");

@@ -1,27 +1,28 @@
-//! Runs the commands of the README, the Kubernetes tutorial and the Helm guide, as a reader would paste them.
+//! Runs the commands of the README, the Kubernetes tutorial and the GitOps guide, as a reader would paste them.
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
+use crate::caller::assert_no_call_fails;
 use crate::case::Case;
 use crate::cases::monitoring_charts::operator::{self, OperatorCrds};
 use crate::cluster::{Cluster, cache, copy, must_succeed, package};
 use crate::pod::leading;
 use crate::release::{LONG, ONE_NODE, Release};
 use test_support::tutorial::Step;
-use test_support::wait::{eventually, within};
+use test_support::wait::{eventually, wait_until, within};
 use test_support::{Process, TempDir};
 
 pub const CASES: &[Case] = &[
     Case::new("readme", follow_the_readme, "the README's Kubernetes commands print what it shows"),
     Case::new("tutorial", follow_the_tutorial, "the commands of the Kubernetes tutorial print what the page shows"),
-    Case::new("gitops-commands", deploy_from_a_pipeline, "the Helm guide's commands wait for the new revision"),
+    Case::new("gitops-commands", deploy_from_a_pipeline, "the GitOps guide's commands wait for the new revision"),
 ];
 
 const README: &str = include_str!("../../../README.md");
 const PAGE: &str = include_str!("../../../docs/getting-started/kubernetes.md");
-const HELM_GUIDE: &str = include_str!("../../../docs/guides/helm-chart.md");
+const GITOPS_GUIDE: &str = include_str!("../../../docs/guides/gitops.md");
 
 fn follow_the_readme(cluster: &Cluster) {
     let mut shell = Shell::new(cluster, "readme");
@@ -34,7 +35,11 @@ fn follow_the_readme(cluster: &Cluster) {
     let build = format!("docker build -t {image} . && docker push {image}\n");
     assert!(section.contains(&build), "the README does not run {build}");
 
-    let steps = Step::all(&section.replace(&build, ""));
+    // The tutorial installs the default mode, so this reader chooses the other, in which fewer containers are Ready.
+    let gated = section.split('`').find(|code| code.starts_with("--set mode=readiness")).expect("the mode's values");
+    let install = "helm install my-app charts/redleader";
+    let section = section.replace(&build, "").replace(install, &format!("{install} {gated}")).replace("2/2", "…/2");
+    let steps = Step::all(&section);
     let (monitoring, steps): (Vec<_>, Vec<_>) = steps.iter().partition(|step| step.commands.contains(operator::CHART));
     for step in steps {
         shell.run(step);
@@ -46,6 +51,12 @@ fn follow_the_readme(cluster: &Cluster) {
     let prometheus = operator::start_prometheus(cluster, "monitoring", "readme");
     eventually("the standbys are scraped too", LONG, || prometheus.value("sum(up)").filter(|up| *up == 3.0));
     operator::check_overview(&prometheus, "readme", "redleader:readme/my-app-redleader", &shell.release.settle(3));
+
+    assert_no_call_fails("a mistyped image", &shell.release.service_named("my-app-redleader"), || {
+        cluster.kubectl(&["-n", "readme", "set", "image", "deploy/my-app-redleader", "app=localhost/web:typo"]);
+        shell.release.wait_for_missing_image();
+        wait_until("only the leader remains of the old pods", LONG, || shell.release.all_pods().len() == 4);
+    });
     cluster.kubectl(&["delete", "namespace", "readme", "monitoring", "--wait=false"]);
 }
 
@@ -141,9 +152,9 @@ impl<'a> Shell<'a> {
 /// Deploys with the guide's values, and then changes them. tests/it/contract runs the guide's last command.
 fn deploy_from_a_pipeline(cluster: &Cluster) {
     let release = Release::new(cluster, "gitops-commands", &[ONE_NODE, "replicas=2", "fullnameOverride="]);
-    let (_, section) = HELM_GUIDE.split_once("\n## Argo CD, Flux and pipelines\n").expect("the guide has the section");
-    let [deploy, hook, _wait] = &Step::all(section)[..] else { panic!("the section has three blocks of commands") };
-    let values = section.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the guide has values");
+    let [deploy, hook, _wait] = &Step::all(GITOPS_GUIDE)[..] else { panic!("the guide has three blocks of commands") };
+    let values =
+        GITOPS_GUIDE.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the guide has values");
     let repository = TempDir::new();
     symlink(package().join("charts"), repository.join("charts")).expect("the directory is writable");
     // The commands use the kubeconfig's namespace, and the cluster cannot pull the guide's images.

@@ -11,7 +11,7 @@ use crate::wrapper::environments::{Job, Nodes, PASSWORD, SystemdHost, block};
 use test_support::{FakeKubernetes, LONG, Process, Servers, eventually, pod_path, run};
 
 const HOSTS: &str = "docs/guides/systemd-and-cron.md";
-const HELM_GUIDE: &str = "docs/guides/helm-chart.md";
+const GITOPS_GUIDE: &str = "docs/guides/gitops.md";
 /// Shortens the quarantine of a new lock.
 const SHORT_TIMERS: [(&str, &str); 2] = [("REDLEADER_TTL", "2s"), ("REDLEADER_NODE_TIMEOUT", "400ms")];
 
@@ -99,7 +99,7 @@ fn the_documented_wait_for_a_rollout_ignores_the_old_leader_fake() {
     let replica = kubernetes.replica("rollout", "web-x", &nodes.urls(), &timers).start();
     replica.wait_elected(1, LONG);
 
-    let script = example(HELM_GUIDE, "Waiting from a pipeline").replace("my-app-redleader", "web");
+    let script = example(GITOPS_GUIDE, "Waiting from a pipeline").replace("my-app-redleader", "web");
     let [host, port] = kubernetes.host_and_port();
     let mut command = Command::new(kubernetes.pod_shell("pipeline"));
     command.args(script.strip_prefix("redleader ").unwrap().split_whitespace()).envs(SHORT_TIMERS);

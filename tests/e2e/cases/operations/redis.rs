@@ -49,10 +49,10 @@ pub fn password(cluster: &Cluster) {
 
     for heading in ["Rotating their password", "Moving to your own Secret"] {
         assert_one_handover(&mut release, heading, |it| drop(manual::run(it, &manual::commands(GUIDE, heading))));
+        assert!(release.node_addresses().iter().all(|node| !ask(node, &first, "PING").contains("PONG")), "{heading}");
     }
-    assert!(release.node_addresses().iter().all(|node| !ask(node, &first, "PING").contains("PONG")));
 
-    // The Secret changes by accident, as at each `helm template` without nodes.existingSecret.
+    // The Redis nodes do not follow a Secret of the user's own.
     release.values.push("nodes.existingSecret=password-redis".into());
     cluster.patch("/api/v1/namespaces/password/secrets/password-redis", &json!({"stringData": {"password": "other"}}));
     assert_rollout_stops(&mut release, "podLabels.version=next", &["auth", "password"]);
@@ -89,7 +89,7 @@ pub fn upgrade(cluster: &Cluster) {
     let cost = json!({"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "1000"}}});
     cluster.patch(&release.pod_path(&release.settle(3)), &cost);
     assert_one_handover(&mut release, "an upgrade that restarts the Redis nodes", |release| {
-        must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE), "nodes.podAnnotations.restart=now"], &[]));
+        must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE)], &[]));
         manual::run(release, WAIT_FOR_NODES);
     });
     release.uninstall();

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use super::replay::Alert;
 use crate::cluster::{feed, must_succeed, package};
 use crate::release::Release;
 
@@ -39,11 +38,11 @@ impl Examples {
         report.split(' ').next().expect("a status").to_owned()
     }
 
-    /// Returns the receiver to which the documented Alertmanager configuration routes an alert.
-    pub fn receiver(&self, release: &Release<'_>, alert: &Alert) -> String {
+    /// Returns the receiver to which the documented Alertmanager configuration routes an alert with these labels.
+    pub fn receiver(&self, release: &Release<'_>, labels: &[String]) -> String {
         let mut command = release.cluster.command("amtool");
         command.args(["config", "routes", "test", "--config.file"]).arg(self.directory.join("alertmanager.yaml"));
-        let output = command.args(&alert.labels).output().expect("amtool is there");
+        let output = command.args(labels).output().expect("amtool is there");
         must_succeed("amtool", output).trim().to_owned()
     }
 }

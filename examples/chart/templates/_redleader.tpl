@@ -1,0 +1,30 @@
+{{/*
+Turns a copy of this chart's context into the context of redleader's templates, in place. It renders nothing.
+The library cannot read your templates, so this tells it about your names, your container and your Service.
+*/}}
+{{- define "my-app.redleader" -}}
+  {{- $values := deepCopy .Values.redleader -}}
+  {{- $_ := set $values "fullnameOverride" (include "my-app.fullname" .) -}}
+  {{- $_ := set $values "serviceAccount" (pick .Values.serviceAccount "create" "name" "annotations") -}}
+
+  {{- $app := pick .Values "resources" "startupProbe" "readinessProbe" "livenessProbe" -}}
+  {{- $_ := set $app "image" .Values.image.repository -}}
+  {{- $_ := set $app "ports" (list (dict "name" "http" "port" .Values.service.port "proxy" "http")) -}}
+  {{- $_ := set $values "app" $app -}}
+
+  {{- /* With the Service's selector, a leader that gets no traffic hands over. */ -}}
+  {{- $labels := include "my-app.selectorLabels" . | fromYaml -}}
+  {{- $selector := list -}}
+  {{- range $key, $value := $labels -}}
+    {{- $selector = append $selector (print $key "=" $value) -}}
+  {{- end -}}
+  {{- if eq (required "set redleader.mode to label or readiness" $values.mode) "label" -}}
+    {{- $selector = append $selector "redleader.dev/role=leader" -}}
+  {{- end -}}
+  {{- $variable := dict "name" "REDLEADER_KUBE_SERVICE_SELECTOR" "value" (join "," $selector) -}}
+  {{- $_ := set $values "extraEnv" (prepend ($values.extraEnv | default list) $variable) -}}
+
+  {{- $_ := set . "SelectorLabels" $labels -}}
+  {{- $_ := set . "Values" $values -}}
+  {{- include "redleader.checks" . -}}
+{{- end -}}

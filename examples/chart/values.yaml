@@ -1,0 +1,40 @@
+replicaCount: 2
+image:
+  repository: nginxinc/nginx-unprivileged
+  # Defaults to the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+fullnameOverride: ""
+serviceAccount:
+  create: true
+  name: ""
+  annotations: {}
+podLabels: {}
+podSecurityContext:
+  runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+service:
+  type: ClusterIP
+  port: 8080
+resources: {}
+livenessProbe:
+  httpGet: {path: /, port: http}
+readinessProbe:
+  httpGet: {path: /, port: http}
+
+# The values of the library chart.
+redleader:
+  # `label` or `readiness`. Always set it, because Helm can lose a library's defaults.
+  mode: label
+  image:
+    repository: registry.example/redleader
+  redis:
+    addresses: [redis-redleader-node-0, redis-redleader-node-1, redis-redleader-node-2]
+    existingSecret: redis-redleader-nodes
+  # In mode `readiness`, these let an unreachable leader hand over, and keep the old leader during a broken rollout.
+  publish:
+    label: true
+  rolloutHandover: true
