@@ -14,7 +14,7 @@ help:
 	@echo "make soak      Run make test for hours, with every release and the tests that CI leaves out"
 	@echo "               SOAK=short keeps CI's rounds and durations"
 	@echo "make charts    Generate the alert rules and dashboards from scripts/monitoring, and repack the charts"
-	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/"
+	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/; REGISTRY=ghcr.io/owner names the image"
 	@echo "make arm64     Test the arm64 binary from dist/ under QEMU"
 	@echo "make bench     Run the benchmarks and update benches/RESULTS.md; PART=crowd runs one"
 	@echo "make profile   Show the instructions per function for a round of extends and for /readyz"

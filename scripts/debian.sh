@@ -26,12 +26,17 @@ apt_install() (
     apt-get update && apt-get -o Dpkg::Options::=--force-unsafe-io install -y --no-install-recommends "$@"
 )
 
-# debian_root DIR SUITE [OPTION…]: bootstraps a minimal Debian from this host's apt mirror.
+# debian_root DIR SUITE [OPTION…]: bootstraps a minimal Debian, on a Debian host from its own apt mirror.
 debian_root() {
-    local dir=$1 suite=$2 mirror
+    local dir=$1 suite=$2 mirror=''
     shift 2
-    mirror=$({ grep -rhoP '^(URIs:|deb) *\K[a-z]+:\S+' /etc/apt/ --include='*.sources' --include='*.list' || true; } |
-        head -n 1)
+    if grep -qx ID=debian /etc/os-release; then
+        mirror=$({ grep -rhoP '^(URIs:|deb) *\K[a-z]+:\S+' /etc/apt/ --include='*.sources' --include='*.list' || true; } |
+            head -n 1)
+    else
+        # Ubuntu's mirrors lack Debian's suites, so debootstrap uses its default, which it verifies with these keys.
+        apt_install debian-archive-keyring || return
+    fi
     debootstrap --variant=minbase "$@" "$suite" "$dir" ${mirror:+"$mirror"} &&
         rm -f "$dir"/var/cache/apt/archives/*.deb
 }

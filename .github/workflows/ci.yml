@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  # The release waits for these jobs.
+  workflow_call:
   # New advisories appear without a change here.
   schedule:
     - cron: "17 5 * * 1"

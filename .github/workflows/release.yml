@@ -10,7 +10,13 @@ on:
 permissions: {}
 
 jobs:
+  tests:
+    uses: ./.github/workflows/ci.yml
+    permissions:
+      contents: read
+
   release:
+    needs: tests
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:
@@ -30,6 +36,8 @@ jobs:
       - uses: sigstore/cosign-installer@7e8b541eb2e61bf99390e1afd4be13a184e9ebc5 # v3.10.1
       - name: Check that the tag matches the version
         run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - name: Name the registry
+        run: echo "REGISTRY=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" >>"$GITHUB_ENV"
       - name: Build
         run: |
           sudo -E env "PATH=$PATH" make release
@@ -41,21 +49,12 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          version=${GITHUB_REF_NAME#v}
-          registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}
           # skopeo, Helm and cosign all read Docker's credentials.
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          skopeo copy --all --preserve-digests --digestfile "$RUNNER_TEMP/digest" \
-            "oci-archive:dist/redleader-$version-image.tar" "docker://$registry/redleader:$version"
-          digest=$(cat "$RUNNER_TEMP/digest")
-          cosign sign --yes --recursive "$registry/redleader@$digest"
-          printf 'image=%s\ndigest=%s\n' "$registry/redleader" "$digest" >>"$GITHUB_OUTPUT"
-          for chart in dist/*.tgz; do
-            # Helm reports the digest only in its output. Signing the tag instead could sign another push.
-            helm push "$chart" "oci://$registry/charts" 2>&1 | tee "$RUNNER_TEMP/pushed"
-            name=$(basename "$chart" "-$version.tgz")
-            cosign sign --yes "$registry/charts/$name@$(sed -n 's/^Digest: //p' "$RUNNER_TEMP/pushed")"
-          done
+          scripts/release/push | tee "$RUNNER_TEMP/pushed"
+          IFS=@ read -r image digest <"$RUNNER_TEMP/pushed"
+          printf 'image=%s\ndigest=%s\n' "$image" "$digest" >>"$GITHUB_OUTPUT"
+          xargs -n 1 cosign sign --yes --recursive <"$RUNNER_TEMP/pushed"
           cosign sign-blob --yes --bundle dist/SHA256SUMS.sigstore.json dist/SHA256SUMS
       - name: Attest the provenance of the image
         uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2

@@ -5,6 +5,10 @@
 # shellcheck source=scripts/conda.sh
 . scripts/conda.sh
 
+version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
+# shellcheck disable=SC2034 # The scripts that source this file use it.
+name=redleader-$version
+
 # Build with the minimum supported Rust version, so that each release verifies it.
 rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1.0/p' Cargo.toml)
 cyclonedx=0.5.10
@@ -17,6 +21,16 @@ export PATH=$toolchain/bin:$tools/cyclonedx-$cyclonedx/bin:$PATH:/usr/sbin:/sbin
 die() {
     printf '%s\n' "$*" >&2
     exit 1
+}
+
+check_registry() {
+    [[ ${REGISTRY:-} =~ ^[a-z0-9.-]+(:[0-9]+)?(/[a-z0-9._-]+)*$ ]] ||
+        die "REGISTRY must be a host with an optional path, in lower case and without a scheme, such as ghcr.io/owner"
+}
+
+# Creates a tar archive that does not depend on file owners or modification times.
+archive() {
+    tar --create --format=ustar --sort=name --mtime="@${SOURCE_DATE_EPOCH:-0}" --owner=0 --group=0 --numeric-owner "$@"
 }
 
 # from_debian PROGRAM=PACKAGE…

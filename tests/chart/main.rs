@@ -10,6 +10,7 @@ mod defaults;
 mod handover;
 mod monitoring;
 mod probes;
+mod published;
 mod services;
 mod values;
 

@@ -16,9 +16,19 @@ Applies the registry and digest from the values to an image: (dict "context" CON
 {{- $image -}}
 {{- end -}}
 
-{{- define "redleader.image" -}}{{- include "redleader.values" . -}}
-{{- $image := printf "%s:%s" .Values.image.repository (.Values.image.tag | default (include "redleader.version" .)) -}}
-{{- include "redleader.imageOf" (dict "context" . "image" $image "digest" .Values.image.digest) -}}
+{{/* The default of `image.repository`. scripts/release/manifests puts the registry of a release before it. */}}
+{{- define "redleader.defaultRepository" -}}redleader{{- end -}}
+
+{{- define "redleader.image" -}}
+  {{- include "redleader.values" . -}}
+  {{- $repository := .Values.image.repository -}}
+  {{- /* A mirror has the default image under one name, whichever registry has published it. */ -}}
+  {{- if and (.Values.global).imageRegistry (eq $repository (include "redleader.defaultRepository" .)) -}}
+    {{- $repository = "redleader" -}}
+  {{- end -}}
+
+  {{- $image := printf "%s:%s" $repository (.Values.image.tag | default (include "redleader.version" .)) -}}
+  {{- include "redleader.imageOf" (dict "context" . "image" $image "digest" .Values.image.digest) -}}
 {{- end -}}
 
 {{/*
