@@ -1,9 +1,9 @@
 # The image contains one static binary and the public CA certificates, and is smaller than 15 MB. It has no shell or
 # libc, and runs with any user ID and a read-only root filesystem.
 #
-#   docker build -t redleader .
+#   docker build --platform linux/amd64 -t redleader .
 #
-# This builds for the architecture of the host. `make release` builds for amd64 and arm64 without Docker, and supplies
+# The platform is that of the cluster. `make release` builds for amd64 and arm64 without Docker, and supplies
 # its own files in place of the `build` stage.
 FROM rust:1.95-bookworm AS build
 WORKDIR /src

@@ -85,7 +85,10 @@ fn root(endpoints: &Endpoints, headers: &HeaderMap) -> Response {
     struct Name {
         name: String,
     }
-    if headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).is_some_and(|a| a.contains("text/html")) {
+
+    // Java's HttpURLConnection asks for HTML by default, although no browser is behind it.
+    let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
+    if accept.contains("text/html") && !accept.starts_with("text/html, image/gif, image/jpeg") {
         return page::answer(endpoints);
     }
     json(&Name { name: Report::current(&endpoints.reporter, &endpoints.watch).holder.unwrap_or_default() })

@@ -17,6 +17,11 @@ use test_support::{Account, Output, Replica, ReplicaOptions, binary, run, scale}
 
 static PORTS: AtomicU16 = AtomicU16::new(7500);
 
+/// Returns an unused port for a fault proxy.
+pub fn next_port() -> u16 {
+    PORTS.fetch_add(1, Ordering::Relaxed)
+}
+
 /// The leader election implementation that a contender uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
@@ -71,7 +76,7 @@ impl<'a> LeaseFixture<'a> {
 
     /// Starts a contender.
     pub fn start(&self, side: Side, name: &str, flags: &[&str]) -> Contender {
-        let port = PORTS.fetch_add(1, Ordering::Relaxed);
+        let port = next_port();
         let proxy = ApiProxy::with_upstream(self.cluster, port, self.server);
         let port = if self.is_direct { self.server } else { port };
         let (options, [witness, lines]) =

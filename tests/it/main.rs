@@ -92,6 +92,7 @@ mod http {
     mod page_chromium;
     mod readiness;
     mod ready_standby;
+    mod singleton;
     mod validity;
 }
 

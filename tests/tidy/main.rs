@@ -4,6 +4,7 @@
 
 mod application;
 mod imports;
+mod other_systems;
 mod packages;
 mod rules;
 mod source;

@@ -53,6 +53,7 @@ mod rng;
 mod safety;
 mod server;
 mod setup;
+pub mod singleton;
 pub mod strace;
 mod temp;
 mod timers;

@@ -54,10 +54,14 @@ pub fn unknown_settings(mut names: Vec<String>) -> Vec<String> {
     names.iter().filter_map(warning).collect()
 }
 
-/// Returns the closest name of which `given` is a misspelling or the beginning.
+/// Returns the closest name of which `given` is a misspelling, the beginning, or a longer form such as `redis-url`.
 pub(super) fn similar_name<'a>(given: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let limit = if given.len() < 6 { 1 } else { 2 };
-    let is_similar = |name: &&str| osa_distance(given, name) <= limit || given.len() >= 3 && name.starts_with(given);
+    let is_similar = |name: &&str| {
+        let is_beginning = given.len() >= 3 && name.starts_with(given);
+        let has_more_words = given.strip_prefix(name).is_some_and(|rest| rest.starts_with('-'));
+        osa_distance(given, name) <= limit || is_beginning || has_more_words
+    };
     names.filter(is_similar).min_by_key(|name| osa_distance(given, name))
 }
 
@@ -183,6 +187,15 @@ mod tests {
         ] {
             assert_eq!(unknown_settings(vec![name.to_owned()]), [""; 0], "{name}");
         }
+    }
+
+    #[test]
+    fn a_flag_with_more_words_suggests_the_longest_known_beginning() {
+        let suggest = |given| similar_name(given, ["redis", "redis-file", "lock"].into_iter());
+        assert_eq!(suggest("redis-url"), Some("redis"));
+        assert_eq!(suggest("redis-file-path"), Some("redis-file"));
+        assert_eq!(suggest("redis-flie"), Some("redis-file"));
+        assert_eq!(suggest("locksmith"), None);
     }
 
     #[test]

@@ -256,11 +256,16 @@ impl Observation {
         copy
     }
 
+    /// Returns true if the lock lacks a leader only because no replica has used it.
+    pub(super) fn awaits_first_replica(&self) -> bool {
+        // Nodes that reject writes would look unused even to a running replica.
+        self.is_unused && self.voters() >= self.quorum()
+    }
+
     /// Returns the reason why there is no leader.
     #[must_use]
     pub fn no_leader(&self) -> NoLeader {
-        // Nodes that reject writes would look unused even to a running replica.
-        if !self.is_unused || self.voters() < self.quorum() {
+        if !self.awaits_first_replica() {
             return self.reason_from_votes();
         }
         NoLeader::NoQuorum(match self.lease() {

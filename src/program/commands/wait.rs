@@ -21,6 +21,8 @@ use redleader_core::name::Owner;
 
 /// The maximum polling interval, short enough for interactive use with negligible load on the nodes.
 const MAX_PERIOD: Duration = Duration::from_millis(500);
+/// The time that a replica which was started together with this command gets before the lock is reported as unused.
+const REPLICA_START: Duration = Duration::from_secs(3);
 
 /// Waits for the condition, and prints the reason for waiting to stderr whenever it changes.
 pub async fn wait(config: WaitConfig) -> CommandOutput {
@@ -101,14 +103,16 @@ async fn wait_until(config: WaitConfig, mut pods: Option<Pods>) -> io::Result<Co
     let WaitConfig { target, what, timeout, output, .. } = config;
     let period = if pods.is_some() { MAX_PERIOD } else { target.timing.extend_every().min(MAX_PERIOD) };
     let lock = target.lock.clone();
-    let deadline = clock::now() + timeout;
+    let began = clock::now();
+    let deadline = began + timeout;
     let mut reader = LockReader::start(target)?;
     // The timeout does not apply to the first poll, so that even the shortest timeout gets a real result.
     let mut seen = PollResult::poll(&mut reader, pods.as_mut(), None).await;
     let mut reported = None;
     while !is_met(what, &seen) && clock::now() < deadline {
         let cause = Reason::new(what, &seen.without_countdowns());
-        if reported.as_ref() != Some(&cause) {
+        let is_premature = seen.nodes.awaits_first_replica() && clock::now() < began + REPLICA_START;
+        if !is_premature && reported.as_ref() != Some(&cause) {
             log::print(format_args!("waiting for a {}: {}", condition_name(what), Reason::new(what, &seen)));
             reported = Some(cause);
         }

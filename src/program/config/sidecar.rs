@@ -12,6 +12,8 @@ use crate::program::config::value;
 
 const REVISION: &str = "--revision";
 const NOT_WITH_COMMAND: &str = "is for a sidecar, because a standby does not run CMD: leave it out";
+const NOT_A_PROBE: &str = "must be a Kubernetes Probe in JSON, such as {\"httpGet\": {\"port\": 8080, \"path\": \
+                           \"/ready\"}}; --app-ready takes a URL";
 
 /// Returns the probes that app detection runs.
 pub(super) fn probes(args: &RunArgs, is_detection_on: bool, errors: &mut ConfigErrors) -> ContainerProbes {
@@ -22,6 +24,12 @@ pub(super) fn probes(args: &RunArgs, is_detection_on: bool, errors: &mut ConfigE
         } else if !is_detection_on {
             // This is no error, because a chart sets the probes even if `extraEnv` turns detection off.
             errors.warn(format!("{flag}: has no effect while --app-detect is off"));
+        }
+
+        // Other flags take a URL or a path, for which the JSON parser's advice would mislead.
+        if !text.contains('{') {
+            errors.add(flag, ValueError::Invalid(NOT_A_PROBE));
+            return None;
         }
 
         let ParsedProbe { probe, is_grpc } = errors.check(flag, Probe::parse(text, |_| Ipv4Addr::LOCALHOST.into()))?;

@@ -3,6 +3,7 @@
 mod blank;
 mod client_go;
 mod commands;
+mod consumer;
 mod controller;
 mod deployed;
 mod doctor;
@@ -44,6 +45,8 @@ pub const CASES: &[Case] = &[
         controller::hands_over,
         "the example controller builds from a git URL, waits for its work in a handover, and excludes client-go",
     ),
+    Case::new("lease-consumer", consumer::every_fault, "the example consumer loses and overlaps no message on a Lease")
+        .soak_only(),
     Case::new("lease-status", status::all, "status and wait tell a live holder from a dead one whatever its clock"),
     Case::new(
         "lease-kubeconfig",

@@ -32,7 +32,7 @@ fn follow_the_readme(cluster: &Cluster) {
     let (section, _) = rest.split_once("\n## ").expect("another section follows");
     // The test cluster has its images already. The chart's default tag is the package's version.
     let image = concat!("registry.example/redleader:", env!("CARGO_PKG_VERSION"));
-    let build = format!("docker build -t {image} . && docker push {image}\n");
+    let build = format!("docker build --platform linux/amd64 -t {image} . && docker push {image}\n");
     assert!(section.contains(&build), "the README does not run {build}");
 
     // The tutorial installs the default mode, so this reader chooses the other, in which fewer containers are Ready.

@@ -57,6 +57,9 @@ fn assert_answers(replica: &Replica, expected: &Expected<'_>) {
     assert_eq!(leader["validForMs"].as_u64() > Some(0), expected.leading, "{leader}");
     let name: Json = serde_json::from_str(&body("/", 200)).unwrap();
     assert_eq!(name, serde_json::json!({"name": expected.holder.unwrap_or_default()}));
+    let java = "Accept: text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2\r\n";
+    let answer = replica.connect().unwrap().request("GET", "/", java).unwrap();
+    assert_eq!(serde_json::from_str::<Json>(&answer.body).unwrap(), name);
     let page = replica.connect().unwrap().request("GET", "/", "Accept: text/html,*/*;q=0.8\r\n").unwrap();
     assert_eq!((page.status, page.header("content-type")), (200, Some("text/html; charset=utf-8")));
     let headline = match expected.holder {

@@ -210,6 +210,7 @@ fn settings_with_which_no_handover_could_happen_are_rejected() {
         ("--revision= --app-detect=on", "--revision"),
         ("--revision=a\tb --app-detect=on", "--revision"),
         ("--revision=a --app-detect=on -- true", "--revision: is for a sidecar"),
+        ("--app-readiness-probe=http://localhost:8080/ready", "must be a Kubernetes Probe in JSON"),
         (r#"--app-readiness-probe={"grpc":{"port":1}}"#, "must be an httpGet or tcpSocket probe"),
         (r#"--app-startup-probe={"exec":{"command":["a"]}}"#, "must be an httpGet or tcpSocket probe"),
         (r#"--app-startup-probe={"tcpSocket":{"port":1}} -- true"#, "--app-startup-probe: is for a sidecar"),

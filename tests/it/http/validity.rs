@@ -162,3 +162,14 @@ fn a_validity_that_the_ttl_cannot_give_is_logged_once() {
     let numbers = Vec::from_iter(lines.iter().map(|line| (line.number("for_ms"), line.number("limit_ms"))));
     assert_eq!(numbers, [(Some(2000), Some(1800))]);
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn resign_names_the_promise_that_delays_it() {
+    let nodes = Servers::start(1);
+    let leader = ReplicaOptions::new("promised", "leader", &nodes.urls()).start();
+    leader.wait_elected(1, LONG);
+    leader.valid_until();
+    let output = leader.command(&["resign", "--timeout=100ms"]);
+    assert!(output.stdout.contains("a client read /leader or /leader/stream without ?for="), "{output:?}");
+}

@@ -126,3 +126,15 @@ fn a_mistyped_lock_is_reported_as_unused_and_a_new_one_as_in_quarantine() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn wait_gives_a_replica_time_to_start_before_it_doubts_the_name() {
+    let servers = Servers::start(1);
+    for (timeout, doubts) in [("1s", false), ("6s", true)] {
+        let mut process = Command::new(binary());
+        process.args(["wait", "--lock", LOCK, "--timeout", timeout, "--redis", &servers[0].url()]);
+        let output = run("wait", process, SLOW);
+        assert_eq!(output.stderr.contains("check the lock's name"), doubts, "{output:?}");
+    }
+}

@@ -59,8 +59,10 @@ impl End {
                 format!("leader: {holder}{token}{remark}")
             }
             Self::TimedOut(last, waited) if holds_lock(last) => format!(
-                "no successor after {}: {} keeps the lock until its work has stopped and its --handover-delay is over",
+                "no successor after {} ({}): {} keeps the lock until any promised validity, its work and its \
+                 --handover-delay have ended",
                 seconds(*waited),
+                last.reason,
                 last.identity
             ),
             Self::TimedOut(last, waited) => format!(

@@ -1,0 +1,235 @@
+//! Runs a program of examples/singleton on two replicas under faults, and checks the units of work in its log.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::Signal;
+
+use crate::wait::wall_micros;
+use crate::{
+    LONG, Port, Process, Repeated, Replica, ReplicaOptions, Servers, assert_safe, cache, eventually, figure,
+    let_time_pass, repository, wait_until,
+};
+
+/// The number of messages that [`Queue`] adds at once.
+const BURST: usize = 5;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    Resign,
+    /// Both processes get SIGTERM at once, which is worse than the order of a native sidecar.
+    Terminate,
+    KillSidecar,
+    KillApp,
+    StopSidecar,
+}
+
+impl Fault {
+    pub const ALL: [Self; 5] = [Self::Resign, Self::Terminate, Self::KillSidecar, Self::KillApp, Self::StopSidecar];
+}
+
+/// Returns Python with the libraries and the modules of the examples.
+pub fn python() -> Command {
+    let paths = [cache().join("singleton"), repository().join("examples/singleton")];
+    let mut command = Command::new("python3");
+    command.arg("-B").current_dir(repository()).env("PYTHONPATH", std::env::join_paths(paths).unwrap());
+    command
+}
+
+/// One run of a slot, step or message. The times are seconds on the wall clock.
+#[derive(Clone, Copy, Debug)]
+pub struct Unit {
+    number: u64,
+    pod: usize,
+    began: f64,
+    /// The time of its end, or else by which its process was dead. That of a running unit is its beginning.
+    ended: f64,
+    is_finished: bool,
+}
+
+struct Pod {
+    options: ReplicaOptions,
+    sidecar: Replica,
+    app: Process,
+}
+
+pub struct Trial {
+    pods: [Pod; 2],
+    program: Box<dyn Fn() -> Command>,
+    /// The units of the apps that have exited.
+    earlier: Vec<Unit>,
+    killed_apps: usize,
+}
+
+fn start_app(mut command: Command, sidecar: &Replica) -> Process {
+    command.env("REDLEADER_URL", format!("http://{}", sidecar.address()));
+    Process::start(&format!("the app of {}", sidecar.identity()), command)
+}
+
+impl Trial {
+    /// Starts two pods. `words` are Python's arguments, and `env` has the address of the app's data.
+    pub fn start(words: &'static str, env: (&'static str, String), options: impl Fn(&str) -> ReplicaOptions) -> Self {
+        let program = Box::new(move || {
+            let mut command = python();
+            command.args(words.split(' ')).env(env.0, &env.1).env("SCHEDULE", "* * * * * *");
+            command
+        });
+        let pods = ["a", "b"].map(|name| {
+            let options = options(name).port(&Arc::new(Port::claim()));
+            let sidecar = options.clone().start();
+            Pod { app: start_app(program(), &sidecar), sidecar, options }
+        });
+        Self { pods, program, earlier: Vec::new(), killed_apps: 0 }
+    }
+
+    /// Parses the lines `TIME begin KIND NUMBER` and `TIME end …` of a pod's present app.
+    fn units_of(&self, pod: usize) -> Vec<Unit> {
+        // The end of a running unit may not have been read yet, so only its beginning is certain.
+        let died = self.pods[pod].app.ended().map(|_| wall_micros() as f64 / 1e6);
+        let mut units: Vec<Unit> = Vec::new();
+        for line in self.pods[pod].app.stderr() {
+            match Vec::from_iter(line.text.split([' ', '-']))[..] {
+                [time, "begin", _, number, ..] => {
+                    let began = time.parse().unwrap();
+                    let ended = died.unwrap_or(began);
+                    units.push(Unit { number: number.parse().unwrap(), pod, began, ended, is_finished: false });
+                }
+                [time, "end", ..] => {
+                    let unit = units.last_mut().unwrap();
+                    unit.ended = time.parse().unwrap();
+                    unit.is_finished = true;
+                }
+                _ => {}
+            }
+        }
+        units
+    }
+
+    /// Waits until a leader's app has begun this many more units, and returns its pod.
+    fn wait_for_units(&self, count: usize) -> usize {
+        let before = [0, 1].map(|pod| self.units_of(pod).len());
+        let works = |pod: &usize| {
+            let sidecar = &self.pods[*pod].sidecar;
+            self.units_of(*pod).len() >= before[*pod] + count && !sidecar.is_stopped() && sidecar.leads()
+        };
+        eventually("a leader works", 2 * LONG, || (0..2).find(works))
+    }
+
+    /// Injects a fault into the leader in the middle of a unit, and heals it once a leader works again.
+    pub fn inject(&mut self, fault: Fault) {
+        let pod = self.wait_for_units(1);
+        let Pod { sidecar, app, .. } = &self.pods[pod];
+        match fault {
+            Fault::Resign => assert_eq!(sidecar.command(&["resign"]).code, 0),
+            Fault::Terminate => {
+                sidecar.term();
+                app.signal(Signal::TERM);
+                assert_eq!([app.wait_exit(LONG), sidecar.wait_exit(LONG)], [0, 0]);
+                self.restart_app(pod);
+            }
+            Fault::KillSidecar => _ = sidecar.kill9(),
+            Fault::KillApp => {
+                app.kill();
+                self.killed_apps += 1;
+                self.restart_app(pod);
+            }
+            Fault::StopSidecar => sidecar.stop(),
+        }
+
+        // A former leader that still consumes can overlap with its successor only in a burst of messages.
+        self.wait_for_units(if fault == Fault::StopSidecar { BURST + 1 } else { 2 });
+        let Pod { sidecar, options, .. } = &mut self.pods[pod];
+        match fault {
+            Fault::Terminate | Fault::KillSidecar => *sidecar = options.clone().start(),
+            Fault::StopSidecar => sidecar.cont(),
+            Fault::Resign | Fault::KillApp => {}
+        }
+    }
+
+    /// Stalls the backend until the lock has expired. `set_stalled` begins and ends that.
+    pub fn stall_backend(&self, ttl: Duration, set_stalled: impl Fn(bool)) {
+        let pod = self.wait_for_units(1);
+        set_stalled(true);
+        let_time_pass("the lock expires", ttl);
+        wait_until("the leader steps down", LONG, || !self.pods[pod].sidecar.leads());
+        set_stalled(false);
+        self.wait_for_units(2);
+    }
+
+    fn restart_app(&mut self, pod: usize) {
+        self.earlier.extend(self.units_of(pod));
+        self.pods[pod].app = start_app((self.program)(), &self.pods[pod].sidecar);
+    }
+
+    fn units(&self) -> Vec<Unit> {
+        [self.earlier.clone(), self.units_of(0), self.units_of(1)].concat()
+    }
+
+    /// Returns the numbers of the finished units.
+    pub fn finished(&self) -> BTreeSet<u64> {
+        self.units().iter().filter(|unit| unit.is_finished).map(|unit| unit.number).collect()
+    }
+
+    /// Returns the numbers that were skipped or abandoned.
+    pub fn lost(&self) -> Vec<u64> {
+        let finished = self.finished();
+        let first = self.units().iter().map(|unit| unit.number).min().unwrap();
+        (first..*finished.last().unwrap()).filter(|number| !finished.contains(number)).collect()
+    }
+
+    /// Returns the units that began while the other replica worked.
+    pub fn overlapping(&self) -> Vec<Unit> {
+        let units = self.units();
+        let overlaps = |unit: &Unit| {
+            units.iter().any(|other| other.pod != unit.pod && (other.began..other.ended).contains(&unit.began))
+        };
+        units.iter().copied().filter(overlaps).collect()
+    }
+
+    /// Asserts that no unit was lost or overlapped, and that only a killed app repeated one.
+    #[track_caller]
+    pub fn assert_correct(&self, what: &str) {
+        assert_safe!(self.overlapping().is_empty(), "{what}: two replicas worked: {:?}", self.overlapping());
+        assert_safe!(self.lost().is_empty(), "{what}: lost {:?}", self.lost());
+
+        let units = self.units();
+        let distinct = BTreeSet::from_iter(units.iter().map(|unit| unit.number)).len();
+        let repeated = units.len() - distinct;
+        assert!(repeated <= self.killed_apps, "{what}: {units:?}");
+        figure(what, &format!("{distinct} units, none lost or overlapping; {repeated} begun again after a kill"));
+    }
+}
+
+/// The consumer's Redis stream. Its messages come in bursts, so the consumer is both busy and idle.
+pub struct Queue {
+    url: String,
+    producer: Repeated<usize>,
+    _server: Arc<Servers>,
+}
+
+impl Queue {
+    pub fn start() -> Self {
+        let server = Arc::new(Servers::start(1));
+        let shared = Arc::clone(&server);
+        let producer = Repeated::start(Duration::from_secs(4), move |sent: &mut usize| {
+            for _ in 0..BURST {
+                *sent += 1;
+                shared[0].cli(&["XADD", "orders", &format!("{sent}-0"), "item", "book"]);
+            }
+        });
+        Self { url: server[0].url(), producer, _server: server }
+    }
+
+    pub fn env(&self) -> (&'static str, String) {
+        ("QUEUE_URL", self.url.clone())
+    }
+
+    /// Stops adding messages, and waits until the trial has handled every one.
+    #[track_caller]
+    pub fn drain(self, trial: &Trial) {
+        let sent = self.producer.finish();
+        wait_until("every message is handled", 2 * LONG, || trial.finished().len() == sent);
+    }
+}

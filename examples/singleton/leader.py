@@ -1,0 +1,44 @@
+"""Asks the redleader sidecar for leadership, and lets a unit of work finish after SIGTERM."""
+
+import logging
+import os
+import signal
+import time
+
+import requests
+
+URL = os.environ.get("REDLEADER_URL", "http://127.0.0.1:9797").rstrip("/")
+# The longest unit of work. Keep the lock's TTL at least twice as long as this plus one second.
+UNIT_SECONDS = 1
+
+is_stopping = False
+
+
+def set_up() -> None:
+    def stop(*_: object) -> None:
+        global is_stopping
+        is_stopping = True
+
+    signal.signal(signal.SIGTERM, stop)
+    logging.basicConfig(level=logging.INFO, format="%(created).3f %(message)s")
+
+
+def session() -> requests.Session:
+    sidecar = requests.Session()
+    sidecar.trust_env = False  # ignores http_proxy
+    return sidecar
+
+
+def token() -> int | None:
+    """Returns the fencing token if no other replica can be elected within one unit of work."""
+    asked = time.monotonic()
+    try:
+        with session() as sidecar:
+            status = sidecar.get(f"{URL}/leader?for={UNIT_SECONDS + 1}s", timeout=1).json()
+    except requests.RequestException as error:
+        logging.warning("the sidecar does not answer: %s", error)
+        return None
+
+    # The validity counts from before the request.
+    left = status["validForMs"] / 1000 - (time.monotonic() - asked)
+    return int(status["token"]) if status["leading"] and left >= UNIT_SECONDS else None

@@ -1,0 +1,141 @@
+//! The programs of docs/guides/singleton-work.md, their obvious but wrong versions, and the README's check.
+
+use std::time::Duration;
+
+use test_support::singleton::{Fault, Queue, Trial, python};
+use test_support::wait::wall_micros;
+use test_support::{LONG, Port, Postgres, ReplicaOptions, Servers, figure, run, scale, wait_until};
+
+/// Returns the shortest TTL that the guide allows in CI, and the default in the soak.
+fn ttl() -> Duration {
+    Duration::from_secs(scale().pick(4, 8))
+}
+
+fn start(words: &'static str, env: (&'static str, String), nodes: &Servers, ttl: Duration) -> Trial {
+    // The instance lock is shared by all tests on this host, so the lock's name has to be unique.
+    let lock = format!("singleton-{}", nodes[0].port());
+    let ttl = format!("--ttl={}s", ttl.as_secs());
+    Trial::start(words, env, |name| {
+        ReplicaOptions::new(&lock, name, &nodes.urls()).args([&*ttl, "--node-timeout=400ms"])
+    })
+}
+
+fn through_every_fault(words: &'static str, env: (&'static str, String), ttl: Duration, check: impl FnOnce(&Trial)) {
+    let nodes = Servers::start(3);
+    let mut trial = start(words, env, &nodes, ttl);
+    for _ in 0..scale().pick(1, 3) {
+        for fault in Fault::ALL {
+            trial.inject(fault);
+        }
+        trial.stall_backend(ttl, |is_stalled| {
+            for node in [&nodes[0], &nodes[1]] {
+                if is_stalled { node.stop() } else { node.cont() }
+            }
+        });
+    }
+
+    trial.assert_correct(&format!("{words} with a TTL of {ttl:?}"));
+    check(&trial);
+}
+
+fn database() -> Postgres {
+    let postgres = Postgres::start();
+    postgres.query(include_str!("../../../deploy/fencing/postgresql.sql"));
+    postgres.query(include_str!("../../../examples/singleton/schema.sql"));
+    postgres
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and Python's libraries: make test"]
+fn the_schedule_commits_each_slot_once_and_catches_up() {
+    let postgres = database();
+    through_every_fault("examples/singleton/schedule.py", ("DATABASE_URL", postgres.connection()), ttl(), |trial| {
+        wait_until("it has caught up", 2 * LONG, || trial.finished().contains(&(wall_micros() / 1_000_000 - 1)));
+        let query = "SELECT count(*) = count(DISTINCT slot), count(*) = extract(epoch FROM max(slot) - min(slot)) + 1";
+        assert_eq!(postgres.query(&format!("{query} FROM reports")), "t|t");
+    });
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and Python's libraries: make test"]
+fn the_long_job_commits_each_step_once() {
+    let postgres = database();
+    postgres.query("INSERT INTO jobs (steps) VALUES (100000)");
+    through_every_fault("examples/singleton/long_job.py", ("DATABASE_URL", postgres.connection()), ttl(), |_| {
+        postgres.query("UPDATE jobs SET steps = finished + 2");
+        wait_until("the job ends", LONG, || postgres.query("SELECT finished = steps FROM jobs") == "t");
+        let query = "SELECT count(*) = count(DISTINCT step), count(*) = (SELECT steps FROM jobs) FROM batches";
+        assert_eq!(postgres.query(query), "t|t");
+    });
+}
+
+fn consume(ttl: Duration) {
+    let queue = Queue::start();
+    through_every_fault("examples/singleton/consumer.py", queue.env(), ttl, |trial| queue.drain(trial));
+}
+
+#[test]
+#[ignore = "needs Python's libraries: make test"]
+fn the_consumer_handles_each_message() {
+    consume(ttl());
+}
+
+#[test]
+#[ignore = "needs Python's libraries: make soak"]
+fn the_consumer_works_with_twice_the_ttl() {
+    consume(2 * ttl());
+}
+
+/// Asserts that a wrong program has flaws after a handover and a hung sidecar.
+fn assert_flawed(words: &'static str, kind: &str, flaws: fn(&Trial) -> usize) {
+    let nodes = Servers::start(1);
+    let queue = Queue::start();
+    let mut trial = start(words, queue.env(), &nodes, ttl());
+    trial.inject(Fault::Resign);
+    trial.inject(Fault::StopSidecar);
+    figure(words, &format!("{} {kind} units in two faults", flaws(&trial)));
+    assert!(flaws(&trial) > 0);
+}
+
+#[test]
+#[ignore = "needs Python's libraries: make test"]
+fn a_scheduler_that_checks_at_each_tick_loses_slots() {
+    assert_flawed("tests/programs/singleton/obvious.py schedule", "lost", |trial| trial.lost().len());
+}
+
+#[test]
+#[ignore = "needs Python's libraries: make test"]
+fn a_long_job_that_checks_once_overlaps() {
+    assert_flawed("tests/programs/singleton/obvious.py long_job", "overlapping", |trial| trial.overlapping().len());
+}
+
+#[test]
+#[ignore = "needs Python's libraries: make test"]
+fn a_consumer_that_trusts_the_stream_overlaps() {
+    assert_flawed("tests/programs/singleton/obvious.py consumer", "overlapping", |trial| trial.overlapping().len());
+}
+
+#[test]
+#[ignore = "needs Python's libraries: make test"]
+fn the_check_in_the_readme_ignores_a_proxy_and_survives_a_missing_sidecar() {
+    let code =
+        include_str!("../../../README.md").split("```").find_map(|block| block.strip_prefix("python\n")).unwrap();
+    let nodes = Servers::start(1);
+    let sidecar = ReplicaOptions::new("readme", "a", &nodes.urls()).args(["--ttl=4s"]).start();
+    let closed = Port::claim();
+    let printed = || {
+        let mut command = python();
+        command.args(["-c", &format!("do_work = print\n{}", code.replace("127.0.0.1:9797", &sidecar.address()))]);
+        command.env("http_proxy", format!("http://{}", closed.address())).env_remove("no_proxy").env_remove("NO_PROXY");
+        let output = run("python", command, LONG);
+        assert_eq!(output.code, 0, "{output:?}");
+        output.stdout.trim().to_owned()
+    };
+
+    let token = sidecar.wait_elected(1, LONG).number("token").unwrap();
+    assert_eq!(printed(), token.to_string());
+    sidecar.stop();
+    assert_eq!(printed(), "");
+    sidecar.kill9();
+    assert_eq!(printed(), "");
+}
