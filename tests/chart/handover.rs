@@ -63,7 +63,9 @@ fn a_probe_that_the_sidecar_cannot_run_fails_only_with_the_handover() {
         let manifest = sidecar(MAIN, &[&values]).unwrap();
         assert_eq!(variable(&manifest, READINESS), Value::Null, "{probe}");
         assert!(manifest.contains("only the app's port counts") && manifest.contains("appReady.check"), "{probe}");
-        assert!(sidecar(MAIN, &[&values, &handover()]).unwrap_err().contains("use mode gate"), "{probe}");
+        let has_unknown_port = manifest.contains("names the unknown port");
+        let remedy = if has_unknown_port { "add that name to app.ports" } else { "use mode gate" };
+        assert!(sidecar(MAIN, &[&values, &handover()]).unwrap_err().contains(remedy), "{probe}");
         sidecar(MAIN, &[&values, &handover(), &json!({"mode": "gate"})]).unwrap();
     }
 }

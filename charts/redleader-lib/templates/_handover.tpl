@@ -58,7 +58,7 @@
   {{- else if $unsupported -}}
     {{- $key := first $unsupported | trimPrefix "app." -}}
     {{- with include "redleader.unknownProbePort" (dict "context" . "key" $key) -}}
-      cannot run a probe, because {{ . }}
+      cannot run app.{{ $key }}, because it {{ . }}
     {{- else -}}
       cannot run app.{{ $key }} in mode readiness: set publish.label, use mode gate,
       {{- " or use httpGet or tcpSocket on a port of the app" }}

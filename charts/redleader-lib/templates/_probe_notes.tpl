@@ -11,7 +11,7 @@
       {{- $notes = append $notes $note -}}
     {{- else -}}
       {{- with include "redleader.unknownProbePort" (dict "context" $ "key" $key) -}}
-        {{- $notes = append $notes (print "WARNING: " . ".") -}}
+        {{- $notes = append $notes (print "WARNING: app." $key " " . ".") -}}
       {{- end -}}
     {{- end -}}
   {{- end -}}

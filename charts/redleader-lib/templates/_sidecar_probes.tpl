@@ -94,7 +94,7 @@ Set publish.label or appReady.check, or see docs/guides/app-failures.md#app-dete
   {{- end -}}
 {{- end -}}
 
-{{/* Returns a message if a probe names a port that the values lack. (dict "context" CONTEXT "key" KEY) */}}
+{{/* Completes a sentence about a probe whose named port is unknown. (dict "context" CONTEXT "key" KEY) */}}
 {{- define "redleader.unknownProbePort" -}}
   {{- $names := list -}}
   {{- range include "redleader.containerPorts" .context | fromYamlArray -}}
@@ -106,7 +106,7 @@ Set publish.label or appReady.check, or see docs/guides/app-failures.md#app-dete
   {{- if kindIs "map" $handler -}}
     {{- $port := toString $handler.port -}}
     {{- if and (regexMatch `^[a-z\d-]*[a-z][a-z\d-]*$` $port) (not (has $port $names)) -}}
-      {{- print "app." .key " names the unknown port " $port ": "
+      {{- print "names the unknown port " $port ": "
         "add that name to app.ports, or use the port's number, or the name app for app.port" -}}
     {{- end -}}
   {{- end -}}

@@ -20,7 +20,7 @@ use test_support::{TempDir, boot_ms, figure, let_time_pass, wait_until};
 pub const CASES: &[Case] = &[
     Case::new("gitops-password", generated_password, "the default values survive a new password at each sync"),
     Case::new("gitops-revert", revert, "Argo CD's way of syncing applies the revert of a bad image").soak_only(),
-    Case::new("own-chart", example_chart, "only the example chart's leader answers, also during a broken rollout"),
+    Case::new("example-chart", example_chart, "only the example chart's leader answers, also during a broken rollout"),
 ];
 
 /// The time after which a leader begins to look for a successor in a rollout, and one listing more.
@@ -105,7 +105,7 @@ fn helm_with_test_images(name: &str, mode: &str) -> String {
 fn example_chart(cluster: &Cluster) {
     let install = Step::all(include_str!("../../../charts/redleader-lib/README.md")).remove(0).commands;
     in_parallel(["label", "readiness"], |mode| {
-        let name = format!("own-chart-{mode}");
+        let name = format!("example-{mode}");
         let release = Release::new(cluster, &name, &[]);
         let witness = Witness::start(cluster, &name, "redleader");
         let clone = TempDir::new();

@@ -108,8 +108,8 @@ fn an_unready_leader_hands_over_to_the_best_ready_standby_after_one_app_grace() 
     assert!(Duration::from_millis(successor.at() - elected.at()) >= GRACE);
     let handover = a.wait_for_message("handing over to a ready standby", 1, SLOW);
     assert_eq!([handover.text("to"), handover.text("cause")], ["b", "app-unready"]);
-    assert_eq!(a.metric("redleader_automatic_handovers_total", &[("cause", "app-unready")]), 1.0);
-    assert_eq!(a.metric("redleader_stepdowns_total", &[("reason", "resign")]), 1.0);
+    assert_eq!(a.metric("automatic_handovers_total", &[("cause", "app-unready")]), 1.0);
+    assert_eq!(a.metric("stepdowns_total", &[("reason", "resign")]), 1.0);
     assert_eq!(unready.wait_for_message("app not detected", 1, SLOW).text("error"), "status 503");
     Checker::check_replicas([&a, &b, &low, &unready, &unhealthy]).assert_clean("handovers to ready standbys");
 }

@@ -29,8 +29,8 @@ fn a_leader_finds_a_deletion_that_its_watch_has_missed_and_skips_an_unfit_standb
     b.wait_elected(1, LONG);
     assert_eq!(a.wait_for_message("handing over to a ready standby", 1, SLOW).text("to"), "b");
     assert!(a.readyz().1.contains("the pod is deleted"), "{:?}", a.readyz());
-    assert_eq!(a.metric("redleader_automatic_handovers_total", &[("cause", "unreachable")]), 1.0);
-    assert_eq!([&a, &copy, &b].map(|replica| replica.metric("redleader_unready", &[])), [1.0, 1.0, 0.0]);
+    assert_eq!(a.metric("automatic_handovers_total", &[("cause", "unreachable")]), 1.0);
+    assert_eq!([&a, &copy, &b].map(|replica| replica.metric("unready", &[])), [1.0, 1.0, 0.0]);
     assert_eq!(Vec::from_iter(kubernetes.used_permissions(&["a", "b"])), ["get pods", "watch pods"]);
 
     // In an election, the unfit and the suspect replica go after one with a lower priority.

@@ -107,7 +107,7 @@ fn a_bundled_node_ignores_an_invalid_secret_and_retries_a_failed_change() {
 
 #[test]
 #[ignore = "needs redis-server"]
-fn a_bundled_node_starts_without_a_client_or_sleep() {
+fn a_bundled_node_starts_without_sleep_or_a_client() {
     for missing in ["redis-cli", "sleep"] {
         let node = Node::start(missing, None);
         wait_until("the limit is logged", SOON, || node.log().contains("the image lacks"));

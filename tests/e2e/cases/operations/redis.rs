@@ -29,6 +29,7 @@ fn assert_one_handover(release: &mut Release<'_>, what: &str, action: impl FnOnc
     let witness = Witness::start(release.cluster, &release.name, "redleader");
     let caller = Caller::start(&release.service());
     let before = release.node_addresses();
+    let began = boot_ms();
     action(release);
     release.rolled_out();
 
@@ -38,19 +39,25 @@ fn assert_one_handover(release: &mut Release<'_>, what: &str, action: impl FnOnc
     assert!(release.node_addresses().iter().all(|address| !before.contains(address)), "{what}: a Redis pod remains");
     let report = witness.finish();
     report.assert_clean(what);
-    assert_eq!(report.terms.len(), 2, "{what}: {:#?}", report.terms);
+    // The kubelet keeps the log of an earlier leader's pod for up to a minute.
+    let terms = report.terms.iter().filter(|term| term.end.is_none_or(|end| end > began));
+    assert_eq!(terms.count(), 2, "{what}: {:#?}", report.terms);
 }
 
 pub fn password(cluster: &Cluster) {
     let (mut release, _) = Release::up(cluster, "password", &["app.port=8080"], 3);
     let first = release.password();
-    must_succeed("helm upgrade", release.upgrade(&[], &["--set=nodes.existingSecret=password-nodes"]));
-    assert_eq!(release.password(), first, "the generated Secret survives being named");
+    let follow = |release: &mut Release<'_>, heading| {
+        assert_one_handover(release, heading, |it| drop(manual::run(it, &manual::commands(GUIDE, heading))));
+    };
+    follow(&mut release, "Rotating their password");
+    assert!(release.node_addresses().iter().all(|node| !ask(node, &first, "PING").contains("PONG")));
 
-    for heading in ["Rotating their password", "Moving to your own Secret"] {
-        assert_one_handover(&mut release, heading, |it| drop(manual::run(it, &manual::commands(GUIDE, heading))));
-        assert!(release.node_addresses().iter().all(|node| !ask(node, &first, "PING").contains("PONG")), "{heading}");
-    }
+    let rotated = release.password();
+    must_succeed("helm upgrade", release.upgrade(&[], &["--set=nodes.existingSecret=password-nodes"]));
+    assert_eq!(release.password(), rotated, "the generated Secret survives being named");
+    manual::run(&release, WAIT_FOR_NODES);
+    follow(&mut release, "Moving to your own Secret");
 
     // The Redis nodes do not follow a Secret of the user's own.
     release.values.push("nodes.existingSecret=password-redis".into());

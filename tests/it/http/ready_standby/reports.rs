@@ -3,7 +3,7 @@
 use super::*;
 
 fn is_unready(replica: &Replica) -> bool {
-    replica.metric("redleader_unready", &[]) == 1.0
+    replica.metric("unready", &[]) == 1.0
 }
 
 fn listing(nodes: &Servers) -> String {
