@@ -7,7 +7,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use test_support::connection::{Connection, request};
-use test_support::{Process, SOON, TempDir, eventually, let_time_pass};
+use test_support::{Process, SOON, TempDir, eventually, let_time_pass, wait_until};
 
 use crate::apps::{App, lines};
 use crate::body_reader::BodyReader;
@@ -109,7 +109,7 @@ fn assert_delivered(uploads: &[Upload], response: &'static str) {
     assert!(losses.is_empty(), "{losses:#?}");
     for Upload { name, client, .. } in uploads {
         assert_eq!(client.wait_exit(SOON), 0, "{name}");
-        eventually(&format!("{name} prints its 202"), SOON, || (lines(client) == ["202"]).then_some(()));
+        wait_until(&format!("{name} prints its 202"), SOON, || lines(client) == ["202"]);
     }
 }
 
@@ -131,7 +131,7 @@ fn an_upload_continues_after_an_early_response_in_a_handover_and_through_the_for
     let routes = Routes::with_options("http", &scene.app.address(), |_, options| options.args(flags));
     let uploads = scene.begin_all(&routes.proxied());
     let _resign = routes.leader.replica.begin(&["resign", "--for", "1h"]);
-    eventually("the step-down begins", SOON, || (!routes.leader.replica.leads()).then_some(()));
+    wait_until("the step-down begins", SOON, || !routes.leader.replica.leads());
     assert_delivered(&uploads, ACCEPTED);
 
     // Within the routing delay, a former leader asks its clients to reconnect.

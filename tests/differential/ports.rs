@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::net::{AddressFamily, SocketType};
 use test_support::connection::{Connection, Message};
-use test_support::{Port, Process, SOON, boot_ms, eventually, figure, let_time_pass, scale};
+use test_support::{Port, Process, SOON, boot_ms, figure, let_time_pass, scale, wait_until};
 
 use crate::load::assert_all_succeed;
 use crate::namespace::{POD_IP, in_namespace, set_sysctl};
@@ -112,6 +112,6 @@ fn the_log_names_the_error_when_tcp_connections_exhaust_the_ports_as_root() {
         };
         let served = (0..2 * ports).take_while(|number| is_served(*number)).count();
         assert!((ports / 2..=ports).contains(&served), "{served} connections were served with {ports} ports");
-        eventually("the leader logs the address and the error", SOON, || is_logged().then_some(()));
+        wait_until("the leader logs the address and the error", SOON, is_logged);
     });
 }

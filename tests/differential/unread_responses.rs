@@ -8,7 +8,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use test_support::connection::{Connection, request};
 use test_support::wait::within;
-use test_support::{Port, Process, SOON, eventually, let_time_pass, repository};
+use test_support::{Port, Process, SOON, eventually, let_time_pass, repository, wait_until};
 
 use crate::apps::lines;
 use crate::routes::{Route, Routes};
@@ -90,7 +90,7 @@ fn after_a_stall_the_app_gets_no_request_whose_client_has_given_up() {
     let impatient = send("/impatient");
     drop(send("/unread"));
     let patient = send("/patient");
-    eventually("all requests are held", SOON, || (metrics("proxy_held_requests", &[]) == [3.0; 2]).then_some(()));
+    wait_until("all requests are held", SOON, || metrics("proxy_held_requests", &[]) == [3.0; 2]);
     let_time_pass("a close is no longer prompt", Duration::from_millis(600));
     drop(impatient);
     app.signal(Signal::CONT);
@@ -98,7 +98,7 @@ fn after_a_stall_the_app_gets_no_request_whose_client_has_given_up() {
     for mut connection in patient {
         assert_eq!(connection.head().unwrap().status(), 204);
     }
-    eventually("no request is held", SOON, || (metrics("proxy_held_requests", &[]) == [0.0; 2]).then_some(()));
+    wait_until("no request is held", SOON, || metrics("proxy_held_requests", &[]) == [0.0; 2]);
     let mut received = eventually("the app logs", SOON, || Some(lines(&app)).filter(|lines| lines.len() >= 4));
     received.sort();
     assert_eq!(received, ["/patient order", "/patient order", "/unread order", "/unread order"]);

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::lease_fixture::LeaseFixture;
 use crate::release::LONG;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 
 const API: &str = "/apis/admissionregistration.k8s.io/v1";
 
@@ -31,10 +31,10 @@ impl DeadWebhook {
         (webhook["sideEffects"], webhook["admissionReviewVersions"]) = (json!("None"), json!(["v1"]));
         let configuration = json!({"metadata": {"name": fixture.namespace}, "webhooks": [webhook]});
         fixture.create(&format!("{API}/validatingwebhookconfigurations"), &configuration);
-        eventually("the webhook delays writes", LONG, || {
+        wait_until("the webhook delays writes", LONG, || {
             let began = clock::now();
             dry_run(fixture, collection);
-            (clock::now().since(began) >= timeout).then_some(())
+            clock::now().since(began) >= timeout
         });
         Self { _listener: listener }
     }

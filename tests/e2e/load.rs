@@ -12,7 +12,7 @@ use crate::container_logs::{ContainerLog, ContainerLogs};
 use crate::release::{LONG, Release};
 use test_support::executions::{Execution, duplicated, overlapping};
 use test_support::fixed_rate::{Call, request_id};
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, wait_until};
 use test_support::{HttpClient, Repeated, assert_safe};
 
 /// Number of callers. Half of them keep their connections.
@@ -88,7 +88,7 @@ impl Load {
     pub fn wait_served(&self) {
         let now = boot_ms();
         let is_served = || self.callers.iter().all(|(_, sent)| sent.load(Ordering::Relaxed) > now);
-        eventually("every caller is served", LONG, || is_served().then_some(()));
+        wait_until("every caller is served", LONG, is_served);
     }
 
     /// Stops calling, and compares the requests with the apps' logs. Asserts that no request ran twice.

@@ -8,7 +8,7 @@ use crate::cluster::must_succeed;
 use crate::pod::{self, name, report};
 use crate::release::{LONG, Release};
 use crate::witness::Witness;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 
 const WITHOUT_APP: &str = "without-app";
 
@@ -45,17 +45,17 @@ impl Workload<'_> {
     /// Waits until this many pods have this image, and all others are terminating.
     #[track_caller]
     pub fn rolled_out(&self, image: &str, count: usize) {
-        eventually("every pod has the new image", LONG, || {
+        wait_until("every pod has the new image", LONG, || {
             let pods = self.pods();
             let has_it = |pod: &Value| pod["spec"]["containers"][0]["image"] == image;
-            (pods.len() == count && pods.iter().all(has_it)).then_some(())
+            pods.len() == count && pods.iter().all(has_it)
         });
     }
 
     /// Waits until no pod is left.
     #[track_caller]
     pub fn gone(&self) {
-        eventually("all pods are gone", LONG, || self.all_pods().is_empty().then_some(()));
+        wait_until("all pods are gone", LONG, || self.all_pods().is_empty());
     }
 
     /// Makes this leader resign, and waits for the next leader.
@@ -98,7 +98,7 @@ impl Workload<'_> {
         let uid = |pod: &str| self.release.pod(pod).map(|pod| pod["metadata"]["uid"].clone());
         let before = uid(&third);
         assert_eq!(self.release.evict(&third), 201, "the leader is evicted");
-        eventually("the pod is gone", LONG, || (uid(&third) != before).then_some(()));
+        wait_until("the pod is gone", LONG, || uid(&third) != before);
         answers(service, &self.settle(count));
         roll_out();
         answers(service, &self.settle(count));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use test_support::executions::Execution;
 use test_support::fixed_rate::{FixedRate, PATIENCE, request_id};
 use test_support::wait::wall_micros;
-use test_support::{HttpClient, HttpConnection, Process, Response, SOON, eventually};
+use test_support::{HttpClient, HttpConnection, Process, Response, SOON, eventually, wait_until};
 
 use super::journal::{wait_for_end, wait_for_start};
 use super::pod::Pod;
@@ -51,7 +51,7 @@ impl Load {
     /// Waits for the first responses of clients that are running already.
     pub fn of(clients: Vec<Process>) -> Self {
         let load = Self(clients);
-        eventually("every client reports", TIMEOUT, || load.0.iter().all(|it| !it.stdout().is_empty()).then_some(()));
+        wait_until("every client reports", TIMEOUT, || load.0.iter().all(|it| !it.stdout().is_empty()));
         load.wait_for_success();
         load
     }
@@ -59,12 +59,12 @@ impl Load {
     /// Waits until every caller has succeeded with a request that it sent after this call.
     pub fn wait_for_success(&self) {
         let now = wall_micros();
-        eventually("every caller succeeds", TIMEOUT, || {
+        wait_until("every caller succeeds", TIMEOUT, || {
             let mut callers = BTreeMap::<String, bool>::new();
             for outcome in self.outcomes() {
                 *callers.entry(outcome.caller.clone()).or_default() |= outcome.is_ok() && outcome.sent > now;
             }
-            callers.values().all(|has_succeeded| *has_succeeded).then_some(())
+            callers.values().all(|has_succeeded| *has_succeeded)
         });
     }
 

@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 use std::time::Duration;
 
-use test_support::{HttpConnection, Port, SOON, eventually, stays_true};
+use test_support::{HttpConnection, Port, SOON, stays_true, wait_until};
 
 use crate::callers::Post;
 use crate::diagnosis::{status_page, unwrapped};
@@ -34,7 +34,7 @@ fn a_leader_hands_over_when_its_app_dies_even_without_requests_and_says_why_unti
     assert!(a.sidecar.readyz().1.contains(&cause) && status_page(&a).contains(&cause));
 
     a.restart_app();
-    eventually("the fault is no longer shown", SOON, || (!status_page(&a).contains("refuses")).then_some(()));
+    wait_until("the fault is no longer shown", SOON, || !status_page(&a).contains("refuses"));
     Journal::check_no_overlap([&a, &b]);
 }
 
@@ -134,7 +134,7 @@ fn a_draining_leader_keeps_the_lock_after_its_app_has_closed_its_port() {
     let (_nodes, [a, b]) = QUICK.pair();
     Post::send(&b).assert_served_by(&a);
     a.command(&["drain"]);
-    eventually("the replica drains", SOON, || a.sidecar.readyz().1.starts_with("draining").then_some(()));
+    wait_until("the replica drains", SOON, || a.sidecar.readyz().1.starts_with("draining"));
     a.kill_app();
     stays_true("the replica keeps the lock", LONGER_THAN_DEAD, || a.sidecar.logged("stepping down").is_empty());
 }

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use test_support::{Output, SOON, Servers, binary, eventually, run};
+use test_support::{Output, SOON, Servers, binary, eventually, run, wait_until};
 
 use crate::pod::Pod;
 
@@ -40,8 +40,8 @@ pub fn assert_every_tool_names(pod: &Pod, nodes: &Servers, phrases: &[&str]) {
     wait_for_output(pod, nodes, &["replicas"], 0, phrases);
     let report = wait_for_output(pod, nodes, &["doctor", "--for", "0s"], 1, phrases);
     assert!(!report.contains("peer ports"), "the advice is for another cause: {report}");
-    eventually(&format!("the status page shows {phrases:?}"), SOON, || {
+    wait_until(&format!("the status page shows {phrases:?}"), SOON, || {
         let page = status_page(pod);
-        phrases.iter().all(|phrase| page.contains(phrase)).then_some(())
+        phrases.iter().all(|phrase| page.contains(phrase))
     });
 }

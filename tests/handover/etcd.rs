@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use test_support::{Port, Process, SOON, TempDir, cache, eventually, figure, let_time_pass, percentile, setting};
+use test_support::{
+    Port, Process, SOON, TempDir, cache, eventually, figure, let_time_pass, percentile, setting, wait_until,
+};
 
 use crate::nodes::start_nodes;
 use crate::pod::{Pod, Template};
@@ -98,7 +100,7 @@ fn hand_over(pods: &[Pod; 2], round: usize, clients: &[Process; 2]) -> f64 {
 fn wait_for_puts(clients: &[Process; 2]) {
     for client in clients {
         let earlier = reports(client, "put").len();
-        eventually("the client goes on", 3 * SOON, || (reports(client, "put").len() > earlier + 10).then_some(()));
+        wait_until("the client goes on", 3 * SOON, || reports(client, "put").len() > earlier + 10);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use test_support::{SOON, TempDir, boot_ms, eventually, figure};
+use test_support::{SOON, TempDir, boot_ms, eventually, figure, wait_until};
 
 use crate::callers::{Post, at_fixed_rate};
 use crate::diagnosis::wait_for_output;
@@ -35,7 +35,7 @@ fn after_a_crash_the_replica_forwards_until_it_has_left_its_service_and_exits_wi
     a.kill_app();
     a.sidecar.wait_for_message("the app has failed: handing over and exiting", 1, SOON);
     let mut held = Post::send(&a);
-    eventually("the replica is unready", SOON, || (a.sidecar.get("/routez").unwrap().status == 503).then_some(()));
+    wait_until("the replica is unready", SOON, || a.sidecar.get("/routez").unwrap().status == 503);
     held.assert_served_by(&b);
     drop(held);
 
@@ -127,7 +127,7 @@ fn a_worker_that_outlives_a_crashed_cmd_is_killed_within_2_s() {
     let read = || std::fs::read_to_string(&file).ok().filter(|text| text.ends_with('\n'));
     let worker = Path::new("/proc").join(eventually("the worker runs", SOON, read).trim());
     let killed = a.kill_app();
-    eventually("the worker is gone", SOON, || (!worker.exists()).then_some(()));
+    wait_until("the worker is gone", SOON, || !worker.exists());
     let took = boot_ms() - killed;
     assert!(took <= 2000, "the worker has outlived CMD by {took} ms");
     figure("a worker of a crashed CMD", &format!("killed after {took} ms"));

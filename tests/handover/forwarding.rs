@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use test_support::{
     HttpConnection, Mode, Proxy, SOON, Servers, assert_safe, boot_ms, eventually, figure, let_time_pass, scale,
-    stays_true,
+    stays_true, wait_until,
 };
 
 use crate::callers::{Load, Post, connect};
@@ -50,11 +50,11 @@ fn a_standby_closes_only_connections_that_were_meant_for_the_leader_or_while_it_
     let later = exchange(later).expect("this one was not");
     assert_eq!(routez(&a), 200);
     a.command(&["drain"]);
-    eventually("/routez shows the drain", SOON, || (routez(&a) == 503).then_some(()));
+    wait_until("/routez shows the drain", SOON, || routez(&a) == 503);
     let mut kept = Some(later);
-    eventually("the draining replica closes the connection", SOON, || {
+    wait_until("the draining replica closes the connection", SOON, || {
         kept = exchange(kept.take().unwrap());
-        kept.is_none().then_some(())
+        kept.is_none()
     });
 }
 
@@ -104,7 +104,7 @@ fn no_request_on_a_busy_connection_to_a_standby_fails_in_handovers() {
             for (former, next, elections) in [(&a, &b, round), (&b, &a, round + 1)] {
                 let served = || former.sidecar.metric("proxy_requests_total", &[("outcome", "served")]);
                 let before = served();
-                eventually("the connections are busy", SOON, || (served() >= before + 100.0).then_some(()));
+                wait_until("the connections are busy", SOON, || served() >= before + 100.0);
                 next.command(&["drain", "--undo"]);
                 former.resign();
                 next.sidecar.wait_elected(elections, SOON);
@@ -136,7 +136,7 @@ fn an_unused_standing_admission_does_not_delay_a_handover() {
         former.resign();
         let released = former.sidecar.wait_for_message("stepped down", round / 2 + 1, SOON).at();
         quickest = quickest.min(released.saturating_sub(answered));
-        eventually("the successor leads", SOON, || next.sidecar.leads().then_some(()));
+        wait_until("the successor leads", SOON, || next.sidecar.leads());
     }
     assert!(quickest < 400, "the quickest release came {quickest} ms after the last response");
 }
@@ -172,9 +172,9 @@ fn one_probe_serves_all_held_requests() {
     let mut posts: Vec<Post> = (0..HELD).map(|_| Post::send(&pod)).collect();
     peer.set_nonblocking(true).unwrap();
     let reject_calls = || std::iter::from_fn(|| peer.accept().ok()).count();
-    eventually("all requests are held", SOON, || {
+    wait_until("all requests are held", SOON, || {
         reject_calls();
-        (pod.sidecar.metric("proxy_held_requests", &[]) == f64::from(HELD)).then_some(())
+        pod.sidecar.metric("proxy_held_requests", &[]) == f64::from(HELD)
     });
     reject_calls();
 
@@ -205,16 +205,16 @@ fn a_standby_that_reaches_neither_the_backend_nor_the_leader_fails_routez() {
     assert_eq!([&a, &b].map(routez), [200; 2]);
 
     paths.iter().for_each(|path| path.set(Mode::Blackhole));
-    eventually("the standby has lost the backend for a TTL", SOON, || {
+    wait_until("the standby has lost the backend for a TTL", SOON, || {
         Post::send(&b).assert_served_by(&a);
-        (b.sidecar.get("/healthz").unwrap().status == 503).then_some(())
+        b.sidecar.get("/healthz").unwrap().status == 503
     });
     assert_eq!(routez(&b), 200, "it still reaches the leader");
     a.sidecar.stop();
-    eventually("/routez fails", SOON, || (routez(&b) == 503).then_some(()));
+    wait_until("/routez fails", SOON, || routez(&b) == 503);
     a.sidecar.cont();
     paths.iter().for_each(|path| path.set(Mode::Pass));
-    eventually("/routez passes again", SOON, || (routez(&b) == 200).then_some(()));
+    wait_until("/routez passes again", SOON, || routez(&b) == 200);
 }
 
 #[test]
@@ -223,7 +223,7 @@ fn the_ports_stay_open_for_the_routing_delay_after_sigterm() {
     let (_nodes, [a, b]) = Template { args: &["--routing-delay", "3s"], ..Template::DEFAULT }.pair();
     let began = boot_ms();
     a.sidecar.term();
-    eventually("/routez fails", SOON, || (routez(&a) == 503).then_some(()));
+    wait_until("/routez fails", SOON, || routez(&a) == 503);
     let_time_pass("a load balancer has not checked yet", Duration::from_secs(1));
     assert!(exchange(connect(&a)).is_none(), "the draining replica closes connections");
     assert_eq!(a.sidecar.wait_exit(SOON), 0);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use test_support::strace::{FOREVER, block_thread, election_thread};
 use test_support::wait::within;
-use test_support::{SOON, assert_safe, boot_ms, eventually};
+use test_support::{SOON, assert_safe, boot_ms, wait_until};
 
 use crate::callers::{Post, connect, kept_connection};
 use crate::journal::{Journal, wait_for_start};
@@ -72,7 +72,7 @@ fn a_hung_election_admits_nothing_after_its_deadline_with_strace_as_root() {
     b.command(&["drain"]);
     let _tracer = block_thread(election_thread(a.sidecar.pid()), FOREVER);
     let deadline = a.sidecar.valid_until();
-    eventually("the deadline passes", SOON, || (boot_ms() > deadline).then_some(()));
+    wait_until("the deadline passes", SOON, || boot_ms() > deadline);
     for mut late in [Post::send_on(kept, 0, 10), Post::send(&a), Post::send(&b)] {
         let response = late.response();
         let is_admitted = response.status == 200 || Journal::read([&a]).contains(&late.id);

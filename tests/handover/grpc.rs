@@ -5,7 +5,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::Signal;
-use test_support::{Process, SOON, assert_safe, eventually, figure, let_time_pass, percentile, repository, scale};
+use test_support::{
+    Process, SOON, assert_safe, eventually, figure, let_time_pass, percentile, repository, scale, wait_until,
+};
 
 use crate::callers::{Load, Outcome};
 use crate::journal::{Journal, STREAM_LIMIT};
@@ -45,7 +47,7 @@ fn no_call_fails_when_a_standby_that_forwards_it_stops() {
     a.resign();
     b.sidecar.wait_elected(1, SOON);
     let is_forwarding = || a.sidecar.metric("proxy_requests_total", &[("outcome", "forwarded")]) > 0.0;
-    eventually("the former leader forwards the client's connection", SOON, || is_forwarding().then_some(()));
+    wait_until("the former leader forwards the client's connection", SOON, is_forwarding);
     a.delete();
     assert_all_ok(&load.finish());
     let journal = Journal::read(&pods);
@@ -61,7 +63,7 @@ fn no_call_fails_on_a_connection_that_a_stalled_app_has_not_answered() {
     leader.app().signal(Signal::STOP);
     let client = spawn(go(), "keep", &pods.each_ref().map(Pod::address));
     let served = || leader.sidecar.metric("proxy_requests_total", &[("outcome", "served")]);
-    eventually("the leader admits both channels", SOON, || (served() >= 2.0).then_some(()));
+    wait_until("the leader admits both channels", SOON, || served() >= 2.0);
     leader.resign();
     let_time_pass("the app stalls", Duration::from_secs(2));
     leader.app().signal(Signal::CONT);
@@ -242,10 +244,10 @@ fn hand_over(pods: &[Pod; 2], round: usize) -> f64 {
     let step_down = leader.resign();
     let elected = successor.sidecar.wait_elected(round.div_ceil(2) + 1, SOON);
     leader.command(&["drain", "--undo"]);
-    eventually("both channels reach the successor", SOON, || {
+    wait_until("both channels reach the successor", SOON, || {
         let lines = successor.app().stdout().split_off(earlier_lines);
         let has_route = |route| lines.iter().any(|line| line.text.split('.').nth(1) == Some(route));
-        (has_route("0") && has_route("1")).then_some(())
+        has_route("0") && has_route("1")
     });
     (elected.at() - step_down.at()) as f64
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use test_support::{
     Checker, Released, Replica, ReplicaOptions, SOON, Server, assert_safe, boot_ms, eventually, figure, stays_true,
+    wait_until,
 };
 
 use crate::callers::{Post, connect, kept_connection};
@@ -81,7 +82,7 @@ fn a_held_request_is_dropped_when_its_client_leaves() {
         assert_eq!(patient.response().status, 200);
         for pod in &pods {
             let abandoned = || pod.sidecar.metric("proxy_requests_total", &[("outcome", "abandoned")]);
-            eventually("three requests count as abandoned", SOON, || (abandoned() == 3.0).then_some(()));
+            wait_until("three requests count as abandoned", SOON, || abandoned() == 3.0);
         }
         let journal =
             eventually("the app logs", SOON, || Some(Journal::read(&pods)).filter(|it| it.contains(&patient.id)));
@@ -115,7 +116,7 @@ fn resign_to_moves_the_requests_to_the_named_replica() {
     // Without the reservation, its priority would make it lose.
     let c = Template { args: &["--priority", "low"], ..Template::DEFAULT }.start("c", &nodes.urls());
     c.wait_for_holder(&a);
-    eventually("all replicas subscribe", SOON, || (nodes.listening(&lock()) == [3; 3]).then_some(()));
+    wait_until("all replicas subscribe", SOON, || nodes.listening(&lock()) == [3; 3]);
     let mut slow = Post::begin(&b, &a, 0);
     a.command(&["resign", "--to", "c"]);
     a.sidecar.wait_for_message("stepping down", 1, SOON);

@@ -5,7 +5,7 @@ use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
-use test_support::{SOON, Server, Servers, assert_safe, boot_ms, eventually, let_time_pass};
+use test_support::{SOON, Server, Servers, assert_safe, boot_ms, eventually, let_time_pass, wait_until};
 
 use crate::callers::open_socket;
 use crate::journal::STREAM_LIMIT;
@@ -129,14 +129,14 @@ impl Scene {
 fn accept_for(client: &mut Peer, listener: &TcpListener) -> Peer {
     listener.set_nonblocking(true).unwrap();
     let mut accepted = Vec::new();
-    eventually("the app's SETTINGS reach the client", SOON, || {
+    wait_until("the app's SETTINGS reach the client", SOON, || {
         if let Ok((mut app, _)) = listener.accept() {
             let settings = Frame { payload: vec![0, 3, 0, 0, 1, accepted.len() as u8], ..Frame::settings() };
             if app.write_all(&frame::encode(&[settings])).is_ok() {
                 accepted.push(app);
             }
         }
-        (rustix::io::ioctl_fionread(&client.0).unwrap() > 0).then_some(())
+        rustix::io::ioctl_fionread(&client.0).unwrap() > 0
     });
     let settings = Frame::read(&mut client.0).unwrap();
     let app = accepted.swap_remove(settings.payload[5].into());
@@ -312,7 +312,7 @@ fn a_connection_without_a_preface_is_reset_and_logged() {
     let scene = Scene::connect(PATIENT, Route::Leader);
     let second = open_socket(&scene.a);
     let served = || scene.a.sidecar.metric("proxy_requests_total", &[("outcome", "served")]);
-    eventually("the leader admits both connections", SOON, || (served() >= 2.0).then_some(()));
+    wait_until("the leader admits both connections", SOON, || served() >= 2.0);
     scene.a.resign();
     for mut client in [&scene.client.0, &second] {
         assert_eq!(client.read(&mut [0]).unwrap_err().kind(), ErrorKind::ConnectionReset);
@@ -359,7 +359,7 @@ fn a_held_connection_that_closes_unused_is_not_logged_as_a_failure() {
     pod.wait_until_held(1);
     drop(client);
     let abandoned = || pod.sidecar.metric("proxy_requests_total", &[("outcome", "abandoned")]);
-    eventually("the proxy notices the close", SOON, || (abandoned() > 0.0).then_some(()));
+    wait_until("the proxy notices the close", SOON, || abandoned() > 0.0);
     // This waits for a later line of the log.
     pod.resign();
     let failures = pod.sidecar.logged("request failed");

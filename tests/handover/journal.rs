@@ -6,6 +6,7 @@ use test_support::executions::{Execution, duplicated, overlapping, parse};
 use test_support::wait::wall_micros;
 use test_support::{
     Checker, Line, LogLine, Process, Replica, SOON, assert_safe, boot_micros, eventually, longest_stall, violation,
+    wait_until,
 };
 
 use super::pod::Pod;
@@ -120,9 +121,9 @@ impl Journal {
         for pod in pods.clone() {
             let own = self.0.iter().filter(|execution| execution.pod == pod.sidecar.identity());
             let tokens: BTreeSet<_> = own.map(|execution| execution.token).collect();
-            eventually(&format!("{} logs an election for each of {tokens:?}", pod.sidecar.identity()), SOON, || {
+            wait_until(&format!("{} logs an election for each of {tokens:?}", pod.sidecar.identity()), SOON, || {
                 let elected = sidecars(pod).flat_map(|sidecar| sidecar.track().terms).map(|term| term.token);
-                tokens.is_subset(&elected.collect()).then_some(())
+                tokens.is_subset(&elected.collect())
             });
         }
         Checker::check_replicas(pods.clone().into_iter().flat_map(sidecars));

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use test_support::{
     HttpConnection, Process, ReplicaOptions, SOON, Servers, TempDir, boot_ms, eventually, figure, stays_true,
+    wait_until,
 };
 
 use crate::callers::connect;
@@ -43,7 +44,7 @@ fn checks(pod: &Pod) -> usize {
 
 fn wait_for_checks(pod: &Pod, more: usize) {
     let wanted = checks(pod) + more;
-    eventually("the app is checked", SOON, || (checks(pod) >= wanted).then_some(()));
+    wait_until("the app is checked", SOON, || checks(pod) >= wanted);
 }
 
 fn deadlock(pod: &Pod) {
@@ -139,7 +140,7 @@ fn a_hung_check_delays_no_extend_gets_no_settings_and_is_killed_at_the_step_down
     let count = extends() - before;
     assert!(count >= 7.0, "only {count} extends while the check hung");
     a.resign();
-    eventually("the check's processes are gone", SOON, || (!process.exists()).then_some(()));
+    wait_until("the check's processes are gone", SOON, || !process.exists());
 }
 
 /// The kubelet discards the result of a probe that it cannot run.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use test_support::{
     Certificates, HttpConnection, LogLine, Output, Port, Process, ProxyPorts, Replica, ReplicaOptions, SOON, Servers,
-    binary, boot_ms, eventually, leader_and_standby, measure_stalls, run, setting,
+    binary, boot_ms, eventually, leader_and_standby, measure_stalls, run, setting, wait_until,
 };
 
 use super::nodes::{lock, start_nodes};
@@ -220,7 +220,7 @@ impl Pod {
     #[track_caller]
     pub fn wait_until_held(&self, count: u8) {
         let is_held = || self.sidecar.metric("proxy_held_requests", &[]) >= f64::from(count);
-        eventually("the proxy holds the requests", SOON, || is_held().then_some(()));
+        wait_until("the proxy holds the requests", SOON, is_held);
     }
 
     /// Runs a subcommand that reads the lock, such as `status`, as a user on another host does.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use test_support::{HttpConnection, ReplicaOptions, SOON, TempDir, boot_ms, eventually, figure, stays_true};
+use test_support::{HttpConnection, ReplicaOptions, SOON, TempDir, boot_ms, figure, stays_true, wait_until};
 
 use crate::callers::{Post, at_fixed_rate};
 use crate::diagnosis::{resign_and_wait, wait_for_output};
@@ -88,7 +88,7 @@ fn an_app_that_hangs_before_it_is_ready_fails_its_liveness_check() {
     let replica = template.replica("a", &nodes.urls()).args(["--liveness-check", &liveness]);
     let replica = replica.args(["--readiness-check", "file:/nonexistent"]);
     let a = template.start_sidecar(replica.child([app.get_program().to_str().unwrap(), &ports.app.address()]), ports);
-    eventually("the app is checked twice", SOON, || (a.sidecar.process().stdout().len() >= 2).then_some(()));
+    wait_until("the app is checked twice", SOON, || a.sidecar.process().stdout().len() >= 2);
     HttpConnection::connect(&a.app_address(), SOON).unwrap().get("/deadlock").unwrap();
     let warning = a.sidecar.wait_for_message("app not serving: stepping down", 1, SOON);
     assert_eq!(warning.text("reason"), "--liveness-check fails: no answer within 1s");
@@ -125,7 +125,7 @@ fn checks_slow_down_during_a_start_and_liveness_waits_for_its_initial_delay() {
     let replica = replica.args(["--readiness-check", &readiness, "--liveness-check", &liveness]);
     let a = template.start_around(replica, |_| vec!["sleep".into(), "600".into()]);
     let elected = a.sidecar.wait_elected(1, SOON).at();
-    eventually("the liveness check runs", SOON, || (count("liveness") > 0).then_some(()));
+    wait_until("the liveness check runs", SOON, || count("liveness") > 0);
     let checks = count("readiness");
     let elapsed = boot_ms() - elected;
     assert!(elapsed >= DELAY, "the liveness check ran after {elapsed} ms");

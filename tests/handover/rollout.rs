@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::thread::Scope;
 use std::time::Duration;
 
-use test_support::{SOON, eventually, figure, let_time_pass, scale};
+use test_support::{SOON, eventually, figure, let_time_pass, scale, wait_until};
 
 use super::callers::{Load, Outcome};
 use super::journal::Journal;
@@ -104,9 +104,9 @@ impl<'a> Workload<'a> {
         let load = Load::start(&["client.go"], &self.standby.address(), MAX_WORK);
         let_time_pass("the callers send bodies of each size", FORWARDING_TIME);
         let outcomes = load.finish();
-        eventually("the standby counts the requests as forwarded", SOON, || {
+        wait_until("the standby counts the requests as forwarded", SOON, || {
             let forwarded = self.standby.sidecar.metric("proxy_requests_total", &[("outcome", "forwarded")]);
-            (forwarded >= outcomes.iter().filter(|outcome| outcome.is_ok()).count() as f64).then_some(())
+            forwarded >= outcomes.iter().filter(|outcome| outcome.is_ok()).count() as f64
         });
         assert!(self.leader.sidecar.leads(), "the leader changed, so the pair may not have had two versions");
         outcomes

@@ -1,6 +1,6 @@
 //! Apps that are slow to start, or that open their port before they are ready.
 
-use test_support::{SOON, boot_ms, eventually, figure};
+use test_support::{SOON, boot_ms, figure, wait_until};
 
 use crate::callers::{Post, at_fixed_rate};
 use crate::diagnosis::resign_and_wait;
@@ -41,7 +41,7 @@ fn a_sidecar_checks_an_app_again_that_has_restarted_between_two_requests() {
     Post::send(&b).assert_served_by(&a);
     a.kill_app();
     a.restart_app();
-    eventually("the restart is noticed", SOON, || a.sidecar.readyz().1.contains("status 503").then_some(()));
+    wait_until("the restart is noticed", SOON, || a.sidecar.readyz().1.contains("status 503"));
     for mut post in [&a, &b].map(Post::send) {
         post.assert_served_by(&a);
     }

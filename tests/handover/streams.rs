@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use test_support::executions::Execution;
-use test_support::{SOON, assert_safe, boot_ms, eventually, figure, let_time_pass, percentile, scale};
+use test_support::{SOON, assert_safe, boot_ms, figure, let_time_pass, percentile, scale, wait_until};
 use tungstenite::WebSocket;
 
 use crate::callers::{Post, open_socket};
@@ -122,9 +122,9 @@ fn tcp_clients_that_write_and_close_during_a_handover_lose_nothing() {
     let first_closed = boot_ms();
     let ids: Vec<_> = (1..CLIENTS).map(write_and_close).chain([first]).collect();
     assert!(first_closed < b.sidecar.wait_elected(1, SOON).at(), "the handover ended before the clients began");
-    eventually("the successor's app receives the data of every client", SOON, || {
+    wait_until("the successor's app receives the data of every client", SOON, || {
         let journal = Journal::read([b]);
-        ids.iter().all(|id| journal.contains(id)).then_some(())
+        ids.iter().all(|id| journal.contains(id))
     });
     let journal = Journal::read(&pods);
     assert_safe!(journal.duplicated().is_empty(), "delivered twice: {:?}", journal.duplicated());

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use test_support::{Line, Process, SOON, eventually};
+use test_support::{Line, Process, SOON, eventually, wait_until};
 
 use crate::callers::Post;
 use crate::journal::Journal;
@@ -86,7 +86,7 @@ fn a_slow_start_of_the_watchdog_does_not_count_as_a_hang_with_strace_as_root() {
     command.args(["-p", &b.sidecar.pid().to_string()]);
     let _tracer = Process::start("strace", command);
     let status = || std::fs::read_to_string(format!("/proc/{}/status", b.sidecar.pid())).unwrap();
-    eventually("the tracer has attached", SOON, || (!status().contains("TracerPid:\t0")).then_some(()));
+    wait_until("the tracer has attached", SOON, || !status().contains("TracerPid:\t0"));
     a.resign();
     let started = b.sidecar.wait_for_message("program started", 1, SOON);
     assert!(started.at() - b.sidecar.wait_elected(1, SOON).at() >= 2000, "the start was not delayed");

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use test_support::{
     Answer, Certificates, Data, Direction, Fake, Flavour, Mode, Proxy, Replica, ReplicaOptions, SOON, Server,
-    ServerOptions, Servers, TempDir, boot_ms, eventually, let_time_pass, resp::Client, run, with_timers,
+    ServerOptions, Servers, TempDir, boot_ms, eventually, let_time_pass, resp::Client, run, wait_until, with_timers,
 };
 
 #[test]
@@ -42,8 +42,8 @@ fn a_server_supports_a_password_and_tls_together() {
     client.arg(certificates.ca()).args(["-connect", &server.address()]);
     client.arg("-no_ign_eof");
     let process = test_support::Process::start("s_client", client);
-    eventually("the certificate verifies", SOON, || {
-        process.stderr().iter().any(|line| line.text.contains("Verification: OK")).then_some(())
+    wait_until("the certificate verifies", SOON, || {
+        process.stderr().iter().any(|line| line.text.contains("Verification: OK"))
     });
 }
 
@@ -54,7 +54,7 @@ fn monitor_distinguishes_client_requests_from_script_commands() {
     let monitor = server.monitor();
     let mut client = Client::tcp(&server.address(), SOON).unwrap();
     client.call(&["EVAL", "return redis.call('SET', KEYS[1], 'a \"b\"')", "1", "k"]).unwrap();
-    eventually("both lines are seen", SOON, || (monitor.lines().len() >= 2).then_some(()));
+    wait_until("both lines are seen", SOON, || monitor.lines().len() >= 2);
     assert_eq!(monitor.requests().len(), 1);
     assert_eq!(monitor.requests()[0].name, "EVAL");
     let inner = monitor.lines().into_iter().find(|line| line.is_script()).expect("the script's command is seen");
@@ -73,15 +73,15 @@ fn a_proxy_forwards_drops_rejects_and_resets() {
         let mut client = impatient().unwrap();
         proxy.set(Mode::DropReplies);
         assert!(client.call(&["SET", "k", "executed"]).is_err());
-        eventually("the SET is executed", SOON, || (servers[0].cli(&["EXISTS", "k"]).int() == Some(1)).then_some(()));
+        wait_until("the SET is executed", SOON, || servers[0].cli(&["EXISTS", "k"]).int() == Some(1));
         proxy.set(Mode::Blackhole);
         let mut second = impatient().unwrap();
         assert!(second.call(&["SET", "k", "swallowed"]).is_err());
-        eventually("the proxy sees the request", SOON, || (proxy.count("SET") == 2).then_some(()));
+        wait_until("the proxy sees the request", SOON, || proxy.count("SET") == 2);
         assert_eq!(servers[0].cli(&["GET", "k"]).text(), "executed");
         proxy.set(Mode::Pass);
         assert!(second.call(&["PING"]).is_err(), "a connection that lost bytes must not recover");
-        eventually("the proxy sees the request", SOON, || (proxy.count("PING") == 2).then_some(()));
+        wait_until("the proxy sees the request", SOON, || proxy.count("PING") == 2);
         proxy.set(Mode::Refuse);
         eventually("the proxy rejects connections", SOON, || connect().err());
         proxy.set(Mode::Pass);
@@ -109,7 +109,7 @@ fn a_proxy_delays_stalls_truncates_and_closes_half() {
     proxy.delay(Duration::ZERO);
     proxy.set(Mode::Stall);
     client.send(&test_support::resp::command(&["SET", "k", "late"])).unwrap();
-    eventually("the request is read", SOON, || (proxy.count("SET") == 1).then_some(()));
+    wait_until("the request is read", SOON, || proxy.count("SET") == 1);
     assert!(servers[0].cli(&["GET", "k"]).is_nil());
     proxy.set(Mode::Pass);
     assert_eq!(client.read().unwrap().text(), "OK");
@@ -134,9 +134,7 @@ fn a_held_request_arrives_late_even_if_its_client_has_left() {
     let mut second = Client::tcp(&proxy.address(), SOON).unwrap();
     assert_eq!(second.call(&["SET", "k", "overtakes"]).unwrap().text(), "OK");
     hold.release();
-    eventually("the late request is executed", SOON, || {
-        (servers[0].cli(&["GET", "k"]).text() == "held-value").then_some(())
-    });
+    wait_until("the late request is executed", SOON, || servers[0].cli(&["GET", "k"]).text() == "held-value");
     let hold = proxy.hold(Direction::Reply, b"held-value");
     second.send(&test_support::resp::command(&["GET", "k"])).unwrap();
     assert_eq!(hold.caught(SOON), 2);

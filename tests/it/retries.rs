@@ -12,8 +12,8 @@ use std::time::Duration;
 use proptest::prelude::{ProptestConfig, prop_assert, proptest};
 use test_support::witness::Witness;
 use test_support::{
-    Checker, OverlapMeter, Replica, ReplicaOptions, Rng, Servers, TempDir, Timers, eventually, run, setting,
-    stays_true, with_timers,
+    Checker, OverlapMeter, Replica, ReplicaOptions, Rng, Servers, TempDir, Timers, run, setting, stays_true,
+    wait_until, with_timers,
 };
 
 const PATIENCE: Duration = Duration::from_mins(2);
@@ -166,7 +166,7 @@ fn one_overlap_of_work_fails_the_run_even_if_the_test_does_not_check_the_witness
         let witness = Witness::new();
         let _running = two_leaders(&witness.words());
         let turns = || witness.lines().chunk_by(|one, next| one.token == next.token).count();
-        eventually("both work in turn", PATIENCE, || (turns() > 2).then_some(()));
+        wait_until("both work in turn", PATIENCE, || turns() > 2);
     });
 }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 use test_support::connection::{Connection, latin1};
-use test_support::{Port, Process, SOON, cache, eventually};
+use test_support::{Port, Process, SOON, cache, wait_until};
 
 pub struct App {
     process: Option<Process>,
@@ -103,8 +103,8 @@ pub fn lines(process: &Process) -> Vec<String> {
 
 #[track_caller]
 pub fn wait_for_line(process: &Process, wanted: &str) {
-    eventually(&format!("the Go program reports {wanted:?}"), 3 * SOON, || {
+    wait_until(&format!("the Go program reports {wanted:?}"), 3 * SOON, || {
         assert!(process.ended().is_none(), "the Go program has exited");
-        process.stdout().iter().any(|line| line.text == wanted).then_some(())
+        process.stdout().iter().any(|line| line.text == wanted)
     });
 }

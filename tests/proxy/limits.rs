@@ -10,7 +10,7 @@ use std::time::Duration;
 use test_support::connection::{Connection, ask, request};
 use test_support::{
     Process, Replica, ReplicaOptions, SOON, Servers, TempDir, binary, boot_ms, eventually, figure, run, scale,
-    stays_true,
+    stays_true, wait_until,
 };
 
 use crate::apps::{App, go, wait_for_line};
@@ -108,7 +108,7 @@ fn crowd(pod: &Pod, count: u64, path: &str, bytes: usize) -> Process {
     let process = go(&["crowd", &pod.address(), &count.to_string(), path, &bytes.to_string()]);
     // The timeout applies to each step, because the whole crowd takes minutes on an overloaded host.
     for opened in (0..=count).step_by(100) {
-        eventually("more connections are open", SOON, || (open() >= before + opened as f64).then_some(()));
+        wait_until("more connections are open", SOON, || open() >= before + opened as f64);
     }
     wait_for_line(&process, "open");
     process
@@ -214,9 +214,9 @@ fn idle_connections_make_room_for_new_clients_and_for_standbys() {
     // Seven connections have shared four slots. Those that made room got an orderly close, as at a server's keep-alive
     // timeout. They became idle at about the same time, so any of them may have been chosen.
     idle.iter_mut().for_each(|connection| connection.socket().set_nonblocking(true).unwrap());
-    eventually("three connections are closed", SOON, || {
+    wait_until("three connections are closed", SOON, || {
         let ends = idle.iter_mut().map(|connection| connection.0.read(&mut [0]));
-        (ends.filter(|end| matches!(end, Ok(0))).count() >= 3).then_some(())
+        ends.filter(|end| matches!(end, Ok(0))).count() >= 3
     });
 }
 

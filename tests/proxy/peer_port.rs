@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use test_support::connection::{Connection, ask, request};
-use test_support::{SOON, Servers, eventually};
+use test_support::{SOON, Servers, wait_until};
 
 use crate::apps::App;
 use crate::pods::{LOCK, Pair, Pod, hold_lock, short_stop_timeout};
@@ -107,6 +107,6 @@ fn an_admitted_request_gets_a_new_connection_if_the_app_has_closed_the_first() {
     let mut call = Connection::open(&pair.a.ports.peer_address());
     let answer = call.send(greeting("a", "http", pair.a.app.port.number(), 1, LOCK)).line().unwrap();
     assert!(answer.starts_with("yes "), "{answer}");
-    eventually("the app closes its connection", SOON, || (closed.load(Ordering::SeqCst) == 1).then_some(()));
+    wait_until("the app closes its connection", SOON, || closed.load(Ordering::SeqCst) == 1);
     assert_eq!(call.exchange(&request("POST /", "")).unwrap().status(), 204);
 }

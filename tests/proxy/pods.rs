@@ -1,6 +1,8 @@
 //! Replicas with a proxy, each in front of its own app.
 
-use test_support::{Checker, ProxyPorts, Replica, ReplicaOptions, SOON, Servers, eventually, leader_and_standby};
+use test_support::{
+    Checker, ProxyPorts, Replica, ReplicaOptions, SOON, Servers, eventually, leader_and_standby, wait_until,
+};
 
 use crate::apps::App;
 
@@ -41,8 +43,8 @@ impl Pod {
     /// Waits until a metric of the proxy has this value.
     #[track_caller]
     pub fn wait_for_metric(&self, name: &str, labels: &[(&str, &str)], wanted: u32) {
-        eventually(&format!("{name} {labels:?} is {wanted}"), SOON, || {
-            (self.replica.metric(name, labels) == f64::from(wanted)).then_some(())
+        wait_until(&format!("{name} {labels:?} is {wanted}"), SOON, || {
+            self.replica.metric(name, labels) == f64::from(wanted)
         });
     }
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::Value as Json;
 use test_support::connection::{Connection, ask, request};
-use test_support::{Port, Replica, SOON, Servers, binary, eventually, run};
+use test_support::{Port, Replica, SOON, Servers, binary, run, wait_until};
 
 use crate::apps::App;
 use crate::pods::{LOCK, Pair, Pod, options, short_stop_timeout};
@@ -120,7 +120,7 @@ fn doctor_warns_of_a_port_that_the_leader_does_not_accept() {
 fn a_leader_without_a_proxy_is_reported() {
     let nodes = Servers::start(3);
     let leader = options("a", &nodes).start();
-    eventually("a leads", SOON, || leader.leads().then_some(()));
+    wait_until("a leads", SOON, || leader.leads());
     assert!(!leader.metrics().keys().any(|name| name.starts_with("redleader_proxy_")));
     assert!(!status_page(&leader).contains(">Proxy<"));
 

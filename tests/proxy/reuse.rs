@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use test_support::connection::{Connection, request};
-use test_support::{SOON, Servers, eventually};
+use test_support::{SOON, Servers, eventually, wait_until};
 
 use crate::apps::App;
 use crate::pods::{Pair, Pod, options};
@@ -70,10 +70,10 @@ fn a_clients_requests_through_a_standby_share_their_connection_to_the_app() {
     };
     let pair = Pair::start("http", counting);
     // On a stalled host, the proxy's idle limit can pass between two requests.
-    eventually("three requests share a connection", SOON, || {
+    wait_until("three requests share a connection", SOON, || {
         let mut connection = Connection::open(&pair.b.address());
         let numbers = [(); 3].map(|()| connection.exchange(&request("GET /", "")).unwrap().text().to_string());
-        (numbers == ["1", "2", "3"]).then_some(())
+        numbers == ["1", "2", "3"]
     });
     let forwarded = pair.b.replica.metric("proxy_requests_total", &[("outcome", "forwarded")]);
     assert_eq!(pair.a.replica.metric("proxy_requests_total", &[("outcome", "served")]), forwarded);
@@ -97,6 +97,6 @@ fn an_idle_connection_to_the_app_is_closed_and_the_client_keeps_its_own() {
     let mut connection = Connection::open(&pod.address());
     for count in 1..=2 {
         assert_eq!(connection.exchange(&request("POST /", "")).unwrap().status(), 204);
-        eventually("the app's connection is reset", SOON, || (closed.load(Ordering::SeqCst) == count).then_some(()));
+        wait_until("the app's connection is reset", SOON, || closed.load(Ordering::SeqCst) == count);
     }
 }

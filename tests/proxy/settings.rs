@@ -4,7 +4,7 @@ use std::net::TcpListener;
 use std::process::Command;
 
 use test_support::connection::{ask, request};
-use test_support::{Output, Port, SOON, Servers, binary, eventually, run};
+use test_support::{Output, Port, SOON, Servers, binary, run, wait_until};
 
 use crate::apps::App;
 use crate::pods::{LOCK, options};
@@ -101,7 +101,7 @@ fn environment_variables_set_several_ports_which_replicas_match_by_number() {
         (replica, http, tcp, peer)
     };
     let leader = start("a", false);
-    eventually("a leads", SOON, || leader.0.leads().then_some(()));
+    wait_until("a leads", SOON, || leader.0.leads());
     let prefix = format!("a:{}:", leader.3.address());
     assert!(nodes.values(LOCK).iter().flatten().any(|owner| owner.starts_with(&prefix)), "{:?}", nodes.values(LOCK));
     let standby = start("b", true);

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 
 use test_support::candidates::{Candidates, End, LOCK, PATIENCE};
 use test_support::locker::ms;
-use test_support::{Data, Rng, Servers, Timers, eventually, let_time_pass, scale, with_timers_from};
+use test_support::{Data, Rng, Servers, Timers, eventually, let_time_pass, scale, wait_until, with_timers_from};
 
 fn start(timers: Timers, servers: &Servers, count: usize) -> Candidates {
     let candidates = Candidates::start(timers, &vec![servers.urls(); count]);
-    eventually("all candidates subscribe on all nodes", PATIENCE, || {
-        servers.listening(LOCK).iter().all(|listening| *listening == count).then_some(())
+    wait_until("all candidates subscribe on all nodes", PATIENCE, || {
+        servers.listening(LOCK).iter().all(|listening| *listening == count)
     });
     candidates
 }

@@ -3,7 +3,9 @@
 use std::process::Command;
 
 use test_support::candidates::{LOCK, PATIENCE};
-use test_support::{Flavour, ReplicaOptions, Servers, assert_safe, binary, boot_ms, eventually, run, with_timers};
+use test_support::{
+    Flavour, ReplicaOptions, Servers, assert_safe, binary, boot_ms, eventually, run, wait_until, with_timers,
+};
 
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test"]
@@ -117,7 +119,7 @@ fn log_readyz_and_status_report_the_wait_after_a_stray_key_was_flushed() {
         status.args(["status", "--control", control, "--lock", LOCK, "--redis", &urls]).args(timing);
         run("status", status, PATIENCE).stdout
     };
-    eventually("the nodes' quarantine ends", PATIENCE, || status("off").contains("the lock is free").then_some(()));
+    wait_until("the nodes' quarantine ends", PATIENCE, || status("off").contains("the lock is free"));
     let text = status(&replica.control()).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(text.contains("leader none: Redis nodes in quarantine for "), "{text}");
     assert_left(&text);

@@ -3,8 +3,8 @@
 use test_support::candidates::{LOCK, PATIENCE, sets};
 use test_support::locker::ms;
 use test_support::{
-    Mode, Proxy, Replica, Server, Servers, Timers, assert_safe, boot_ms, eventually, figure, let_time_pass, scale,
-    stays_true, with_timers,
+    Mode, Proxy, Replica, Server, Servers, Timers, assert_safe, boot_ms, figure, let_time_pass, scale, stays_true,
+    wait_until, with_timers,
 };
 
 /// A leader that can be partitioned from the nodes, and a standby that has seen it.
@@ -26,9 +26,7 @@ fn measure(what: &str, bound: fn(Timers) -> u64, fault: fn(&Pair) -> u64) {
             let token = leader.wait_elected(1, PATIENCE).number("token");
             let standby = timers.replica(LOCK, "standby", &servers.urls()).start();
             standby.wait_for_holder(&leader, PATIENCE);
-            eventually("both replicas subscribe", PATIENCE, || {
-                (servers.listening(LOCK) == vec![2; nodes]).then_some(())
-            });
+            wait_until("both replicas subscribe", PATIENCE, || servers.listening(LOCK) == vec![2; nodes]);
             let_time_pass("a different offset between two extends", ms(run * 67 % timers.renew));
             assert!(leader.leads());
             let pair = Pair { servers, paths, leader, standby };

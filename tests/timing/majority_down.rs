@@ -3,7 +3,7 @@
 use test_support::candidates::{Candidates, Led, PATIENCE, sets};
 use test_support::locker::ms;
 use test_support::{
-    Data, Mode, Proxy, Replica, Server, Servers, Timers, assert_safe, boot_ms, eventually, stays_true, with_timers,
+    Data, Mode, Proxy, Replica, Server, Servers, Timers, assert_safe, boot_ms, stays_true, wait_until, with_timers,
     with_timers_from,
 };
 
@@ -58,8 +58,8 @@ fn a_majority_that_restarts_empty_ends_leadership_for_one_quarantine() {
             let returning = boot_ms();
             servers[nodes / 2].start_again(Data::Lost);
             let back = boot_ms();
-            eventually("/readyz names the quarantine", ms(timers.ttl * 3), || {
-                candidates.replicas().any(|replica| replica.readyz().1.contains("quarantine")).then_some(())
+            wait_until("/readyz names the quarantine", ms(timers.ttl * 3), || {
+                candidates.replicas().any(|replica| replica.readyz().1.contains("quarantine"))
             });
             let elected = candidates.wait_leader(first.token).elected;
             assert_safe!(elected >= returning + timers.quarantine, "elected in quarantine");
@@ -85,10 +85,10 @@ fn assert_steps_down_in_time(candidates: &Candidates, led: Led, timers: Timers) 
     let leader = candidates.replica(led.slot);
     let valid_until = leader.valid_until();
     assert_safe!(valid_until <= deadline, "/leader reports {valid_until}, after {deadline}");
-    eventually("the leader is not ready", PATIENCE, || {
+    wait_until("the leader is not ready", PATIENCE, || {
         let (asked, is_ready) = (boot_ms(), leader.leads());
         assert_safe!(!is_ready || asked <= deadline, "ready at {asked}, after {deadline}");
-        (!is_ready).then_some(())
+        !is_ready
     });
     let ended = leader.wait_for_message("stepped down", 1, PATIENCE).read_boot_ms;
     timers.assert_within("logging the step-down", ended.saturating_sub(began), timers.ttl);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use test_support::{
     Checker, Data, Mode, Proxy, Replica, Rng, SOON, Scale, Servers, Timers, eventually, figure, let_time_pass, scale,
-    with_timers,
+    wait_until, with_timers,
 };
 
 const FAULT_KINDS: usize = 11;
@@ -110,8 +110,8 @@ impl Fixture {
             (is_quiet && self.nodes.values("job").iter().all(holds)).then_some(())
         });
         // Count at the replica, because the proxy never closes the server's half of a connection that dropped bytes.
-        eventually("abandoned connections are closed", SOON, || {
-            self.candidates.iter().all(|candidate| usage(candidate).sockets <= SOCKETS).then_some(())
+        wait_until("abandoned connections are closed", SOON, || {
+            self.candidates.iter().all(|candidate| usage(candidate).sockets <= SOCKETS)
         });
         self.candidates.iter().map(usage).collect()
     }

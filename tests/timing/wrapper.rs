@@ -6,7 +6,7 @@ use test_support::candidates::{LOCK, PATIENCE};
 use test_support::locker::ms;
 use test_support::witness::{children, exists, signal, watchdog};
 use test_support::{
-    Replica, Servers, Timers, assert_safe, boot_ms, eventually, stays_true, with_timers, with_timers_from,
+    Replica, Servers, Timers, assert_safe, boot_ms, eventually, stays_true, wait_until, with_timers, with_timers_from,
 };
 
 #[test]
@@ -120,8 +120,8 @@ fn each_wrapper_fault_stays_within_its_gap() {
             leader.wait_elected(1, PATIENCE);
             let standby = fault.start(timers, "standby", &nodes);
             standby.wait_for_holder(&leader, PATIENCE);
-            let is_subscribed = || (nodes.listening(&format!("{fault:?}")) == [2, 2, 2]).then_some(());
-            eventually("both replicas subscribe", PATIENCE, is_subscribed);
+            let is_subscribed = || nodes.listening(&format!("{fault:?}")) == [2, 2, 2];
+            wait_until("both replicas subscribe", PATIENCE, is_subscribed);
             let ended = fault.inject(&leader);
             let took = standby.wait_elected(1, PATIENCE).at().saturating_sub(ended);
             timers.assert_within(&format!("the failover after {fault:?}"), took, fault.gap(timers));

@@ -14,7 +14,7 @@ use tungstenite::{Message, WebSocket};
 use super::process::Process;
 use super::setup::cache;
 use super::temp::TempDir;
-use super::wait::{boot_ms, eventually};
+use super::wait::{boot_ms, eventually, wait_until};
 
 /// Browser startup is slow on a loaded host.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -138,9 +138,9 @@ impl Page<'_> {
     pub fn go(&self, url: &str) {
         let navigation = self.call("Page.navigate", &json!({"url": url}));
         assert!(navigation["errorText"].is_null(), "{url}: {navigation}");
-        eventually(&format!("{url} is loaded"), TIMEOUT, || {
+        wait_until(&format!("{url} is loaded"), TIMEOUT, || {
             let state = self.evaluate("location.href + ' ' + document.readyState");
-            state.as_str().is_some_and(|state| state.starts_with(url) && state.ends_with(" complete")).then_some(())
+            state.as_str().is_some_and(|state| state.starts_with(url) && state.ends_with(" complete"))
         });
     }
 

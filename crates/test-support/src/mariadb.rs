@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::process::{Process, run};
 use super::temp::TempDir;
-use super::wait::eventually;
+use super::wait::wait_until;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -35,10 +35,10 @@ impl MariaDb {
         // the host's clock past the default of 50 s would end it.
         server.arg("--innodb-lock-wait-timeout=86400");
         let mariadb = Self { _process: Process::start("mariadbd", server), directory };
-        eventually("MariaDB answers", TIMEOUT, || {
+        wait_until("MariaDB answers", TIMEOUT, || {
             let mut client = mariadb.client_as("root");
             client.arg("--execute=SELECT 1");
-            (run("mariadb", client, TIMEOUT).code == 0).then_some(())
+            run("mariadb", client, TIMEOUT).code == 0
         });
         mariadb
     }

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use super::process::Process;
 use super::temp::TempDir;
-use super::wait::{SOON, eventually, within};
+use super::wait::{SOON, eventually, wait_until, within};
 
 /// A running nginx. It is stopped on drop.
 #[derive(Debug)]
@@ -48,7 +48,7 @@ impl Nginx {
         let exits = || self.process.stderr().iter().filter(|line| line.text.contains("exited with code")).count();
         let before = exits();
         self.process.signal(Signal::HUP);
-        eventually("the former worker exits", SOON, || (exits() > before).then_some(()));
+        wait_until("the former worker exits", SOON, || exits() > before);
     }
 }
 

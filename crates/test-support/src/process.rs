@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::wait::{boot_ms, eventually};
+use super::wait::{boot_ms, eventually, wait_until};
 
 /// One line of a child's output.
 #[derive(Clone, Debug)]
@@ -105,9 +105,9 @@ impl Process {
         let (status, _) = eventually(&format!("{} exits", self.name), deadline, || self.ended());
         // The last lines may still be in the pipe. Limit the wait, because a grandchild may keep the pipe open.
         let ended = boot_ms();
-        eventually("the remaining output is read", deadline, || {
+        wait_until("the remaining output is read", deadline, || {
             let is_read = [&self.stdout, &self.stderr].iter().all(|lines| Arc::strong_count(lines) == 1);
-            (is_read || boot_ms() > ended + 1000).then_some(())
+            is_read || boot_ms() > ended + 1000
         });
         code(status)
     }
@@ -155,7 +155,7 @@ pub fn run(name: &str, command: Command, deadline: Duration) -> Output {
     let text = |lines: &Mutex<Vec<Line>>| lock(lines).iter().map(|line| format!("{}\n", line.text)).collect::<String>();
     // Each reader thread drops its reference to the lines when its pipe closes.
     for lines in [&process.stdout, &process.stderr] {
-        eventually(&format!("{name}'s output ends"), deadline, || (Arc::strong_count(lines) == 1).then_some(()));
+        wait_until(&format!("{name}'s output ends"), deadline, || Arc::strong_count(lines) == 1);
     }
     Output { code, stdout: text(&process.stdout), stderr: text(&process.stderr), took }
 }

@@ -13,7 +13,7 @@ use super::ports::Port;
 use super::process::{lock, without_forks};
 use super::resp;
 use super::server::Server;
-use super::wait::{boot_micros, boot_ms, eventually};
+use super::wait::{boot_micros, boot_ms, eventually, wait_until};
 
 /// The treatment of all traffic, including that on open connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -236,8 +236,8 @@ impl Proxy {
 
     fn wait_listening(&self, listening: bool) {
         let port = self.port.number();
-        eventually(&format!("the proxy on {port} listens: {listening}"), Duration::from_secs(5), || {
-            (lock(&self.state.inner).listening == listening).then_some(())
+        wait_until(&format!("the proxy on {port} listens: {listening}"), Duration::from_secs(5), || {
+            lock(&self.state.inner).listening == listening
         });
     }
 }

@@ -18,7 +18,7 @@ use super::metrics::{find, samples, value};
 use super::network::Network;
 use super::ports::Port;
 use super::process::{Line, Output, Process, lock, run};
-use super::wait::{boot_ms, eventually};
+use super::wait::{boot_ms, eventually, wait_until};
 use crate::figures::setting;
 
 /// Returns the path of the redleader binary: `REDLEADER_BIN`, or else the one that Cargo built for the tests.
@@ -364,7 +364,7 @@ impl Replica {
     #[track_caller]
     pub fn wait_for_holder(&self, leader: &Self, deadline: Duration) {
         let what = format!("{} sees {} as the holder", self.identity, leader.identity);
-        eventually(&what, deadline, || (self.leader_json()["holder"] == leader.identity()).then_some(()));
+        wait_until(&what, deadline, || self.leader_json()["holder"] == leader.identity());
     }
 
     /// Waits until one more round of extends has succeeded.
@@ -372,7 +372,7 @@ impl Replica {
     pub fn wait_for_extend(&self, deadline: Duration) {
         let extends = || self.metric("extend_attempts_total", &[("outcome", "ok")]);
         let before = extends();
-        eventually("an extend succeeds", deadline, || (extends() > before).then_some(()));
+        wait_until("an extend succeeds", deadline, || extends() > before);
     }
 
     /// Sends SIGTERM.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::process::Process;
 use super::temp::TempDir;
-use super::wait::{SOON, eventually};
+use super::wait::{SOON, wait_until};
 
 /// A duration that outlasts any test.
 pub const FOREVER: Duration = Duration::from_mins(10);
@@ -34,9 +34,9 @@ pub fn block_thread(thread: u32, duration: Duration) -> Process {
     let tracer = Process::start("strace", command);
 
     // After strace has attached, the thread still works until its next wait, which strace logs as it delays it.
-    eventually("strace delays the thread", SOON, || {
+    wait_until("strace delays the thread", SOON, || {
         assert!(tracer.ended().is_none(), "{:?}", tracer.stderr());
-        fs::read_to_string(&trace).unwrap().contains("epoll_").then_some(())
+        fs::read_to_string(&trace).unwrap().contains("epoll_")
     });
     tracer
 }

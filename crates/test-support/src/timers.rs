@@ -10,7 +10,7 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use super::process::lock;
 use super::replica::ReplicaOptions;
 use super::safety::{has_violation, record_retry};
-use super::wait::{boot_ms, eventually, pause};
+use super::wait::{boot_ms, pause, wait_until};
 
 const MAX_TTL: u64 = 8000;
 /// The interval of the threads that measure stalls, and the shortest stall that counts, in milliseconds.
@@ -102,8 +102,8 @@ pub fn with_timers_from(ttl: u64, test: impl Fn(Timers)) {
 /// Returns the longest host stall between two boot times, in milliseconds. It knows only the stalls since
 /// [`measure_stalls`] was called.
 pub fn longest_stall(from: u64, to: u64) -> u64 {
-    let is_measured = || lock(&MEASURED).values().all(|until| *until >= to).then_some(());
-    eventually("every processor has reported its stalls", Duration::from_mins(1), is_measured);
+    let is_measured = || lock(&MEASURED).values().all(|until| *until >= to);
+    wait_until("every processor has reported its stalls", Duration::from_mins(1), is_measured);
     let during = |(start, length): &(u64, u64)| (start + length).min(to).saturating_sub(from.max(*start));
     lock(&STALLS).iter().map(during).max().unwrap_or(0)
 }

@@ -31,10 +31,10 @@ pub fn outage_length() -> Duration {
 }
 
 fn stopped(cluster: &Cluster) {
-    let witness = Witness::start(cluster, "k3-lease", "redleader");
+    let witness = Witness::start(cluster, "api-outage-lease", "redleader");
     let ((release, leader), (on_lease, _)) = thread::scope(|scope| {
-        let on_lease = scope.spawn(|| Release::up(cluster, "k3-lease", LEASE.values, 3));
-        (Release::up(cluster, "k3", &PUBLISHED, 3), on_lease.join().expect("the release is installed"))
+        let on_lease = scope.spawn(|| Release::up(cluster, "api-outage-lease", LEASE.values, 3));
+        (Release::up(cluster, "api-outage", &PUBLISHED, 3), on_lease.join().expect("the release is installed"))
     });
     release.wait_published(&leader);
     survives_short_outage(&on_lease);

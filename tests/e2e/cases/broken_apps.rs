@@ -13,7 +13,7 @@ use crate::pod::{name, report, wait_for_process};
 use crate::release::{LONG, ONE_NODE, Release, chart, render};
 use crate::witness::Witness;
 use test_support::figures::figure;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 use test_support::{Scale, scale};
 
 pub const CASES: &[Case] = &[
@@ -80,7 +80,7 @@ fn label_mode_keeps_serving(cluster: &Cluster) {
     assert!(!release.install().contains(WARNING));
     let service = service(&release);
     let three_are_ready = |release: &Release<'_>| {
-        eventually("three pods are Ready", LONG, || (release.ready().len() >= 3).then_some(()));
+        wait_until("three pods are Ready", LONG, || release.ready().len() >= 3);
     };
     three_are_ready(&release);
     release.wait_serving(&service);
@@ -105,9 +105,9 @@ fn label_mode_keeps_serving(cluster: &Cluster) {
         }
     }
     let wanted = if scale() == Scale::Soak { 3 } else { 1 };
-    eventually("slow pods replace the old ones", LONG * 2, || {
+    wait_until("slow pods replace the old ones", LONG * 2, || {
         let old = release.all_pods().iter().filter(|pod| !runs_app(pod, "slow")).count();
-        (old <= 3 - wanted).then_some(())
+        old <= 3 - wanted
     });
     release.wait_serving(&service);
     check("slow app, its rollout".into());
@@ -158,7 +158,7 @@ fn recovers(mut release: Release<'_>, mode: &Mode) {
         }
         let last = if app == "slow" { app } else { "healthy" };
         upgrade(&mut release, last, if last == app { image } else { WEB });
-        eventually("the rollout ends", LONG, || release.all_pods().iter().all(|pod| runs_app(pod, last)).then_some(()));
+        wait_until("the rollout ends", LONG, || release.all_pods().iter().all(|pod| runs_app(pod, last)));
         release.wait_serving(&service);
         figure(&format!("{}, {app} app", mode.name), &format!("nobody answered for {} ms", caller.finish().gap()));
     }
@@ -169,7 +169,7 @@ fn recovers(mut release: Release<'_>, mode: &Mode) {
 fn one_second_of_grace(cluster: &Cluster) {
     let values = ["app.port=8080", "app.args={stubborn}", "replicas=2", ONE_NODE];
     let (release, leader) = Release::up(cluster, "broken-stop", &values, 2);
-    eventually("both pods are Ready", LONG, || (release.ready().len() == 2).then_some(()));
+    wait_until("both pods are Ready", LONG, || release.ready().len() == 2);
     let program = format!("/proc/{}/exe", wait_for_process(&leader, "web"));
     let standby = release.pods().into_iter().find(|pod| name(pod) != leader).expect("a standby");
     cluster.kubectl(&["delete", "pod", "-n", &release.name, &leader, "--now", "--wait=false"]);

@@ -13,7 +13,7 @@ use crate::released::{chart_of, root_of, tag};
 use crate::witness::Witness;
 use test_support::Released;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -64,14 +64,14 @@ pub const OFFLINE_REPLICA: [&str; 4] = [
 
 fn lock_setting_changes(cluster: &Cluster) {
     let (first, new) = (chart_of(Released::oldest()), chart());
-    let release = Release::new(cluster, "k9-lock", &OFFLINE_REPLICA);
+    let release = Release::new(cluster, "chart-lock", &OFFLINE_REPLICA);
     let tag = tag(&Released::oldest().image());
     accepted(&release, &first, &[&tag]);
     rejected(
         &release,
         &new,
         &["lock=another"],
-        &["from redleader:k9-lock/k9-lock to another", "allReplicasStopped=true"],
+        &["from redleader:chart-lock/chart-lock to another", "allReplicasStopped=true"],
     );
     rejected(&release, &new, &["ttl=11s"], &["upgrade with the old values and quarantine=12100ms first"]);
     rejected(&release, &new, &["clockMargin=20%"], &["quarantine=9600ms first"]);
@@ -86,14 +86,14 @@ fn lock_setting_changes(cluster: &Cluster) {
     accepted(&release, &new, &[step]);
     release.rolled_out();
     // A paused Deployment accepts an upgrade without replacing its pods.
-    release.cluster.kubectl(&["rollout", "pause", "-n", "k9-lock", "deployment/k9-lock"]);
+    release.cluster.kubectl(&["rollout", "pause", "-n", "chart-lock", "deployment/chart-lock"]);
     accepted(&release, &new, &[step, "ttl=10s"]);
     rejected(&release, &new, &["quarantine=11s", "ttl=10s", "lock=another"], &["to another"]);
-    release.cluster.kubectl(&["rollout", "resume", "-n", "k9-lock", "deployment/k9-lock"]);
+    release.cluster.kubectl(&["rollout", "resume", "-n", "chart-lock", "deployment/chart-lock"]);
     release.rolled_out();
     // With all replicas stopped, the change is allowed.
     release.scale(0);
-    eventually("all replicas are gone", LONG, || release.pods_of("replica").is_empty().then_some(()));
+    wait_until("all replicas are gone", LONG, || release.pods_of("replica").is_empty());
     rejected(&release, &new, &["lock=another"], &["allReplicasStopped=true"]);
     accepted(&release, &new, &["lock=another", "ttl=8s", "allReplicasStopped=true"]);
     release.uninstall();
@@ -106,7 +106,7 @@ fn lock_setting_changes(cluster: &Cluster) {
 /// Copies the fixture chart and the library, and changes the workload's kind and name.
 fn own_chart(cluster: &Cluster, root: &Path, kind: &str) -> PathBuf {
     let version = if root == package() { "new" } else { "first" };
-    let chart = cluster.root().join(format!("k9-own-{version}-{kind}"));
+    let chart = cluster.root().join(format!("chart-own-{version}-{kind}"));
     std::fs::create_dir_all(chart.join("templates")).expect("the directory is writable");
     std::fs::create_dir_all(chart.join("charts")).expect("the directory is writable");
     let from = root.join("tests/fixtures/own-chart");
@@ -131,7 +131,7 @@ fn own_chart(cluster: &Cluster, root: &Path, kind: &str) -> PathBuf {
 fn user_charts(cluster: &Cluster) {
     let first = root_of(Released::oldest());
     for kind in ["Deployment", "StatefulSet"] {
-        let mut release = Release::new(cluster, &format!("k9-own-{}", kind.to_lowercase()), &[]);
+        let mut release = Release::new(cluster, &format!("chart-own-{}", kind.to_lowercase()), &[]);
         release.values.clear();
         let (old, new) = (own_chart(cluster, &first, kind), own_chart(cluster, package(), kind));
         accepted(&release, &old, &[]);
@@ -155,33 +155,33 @@ fn user_charts(cluster: &Cluster) {
 
 /// Evicts two Redis nodes, the second as soon as the budget allows it.
 fn nodes_are_ready_when_they_vote(cluster: &Cluster) {
-    let (release, leader) = Release::up(cluster, "k9-ready", &["app.port=8080", "replicas=1"], 1);
-    eventually("the nodes are Ready", LONG, || (release.nodes_ready() == 3).then_some(()));
+    let (release, leader) = Release::up(cluster, "chart-ready", &["app.port=8080", "replicas=1"], 1);
+    wait_until("the nodes are Ready", LONG, || release.nodes_ready() == 3);
     let token = release.leader_json(&leader).expect("the leader reports its state")["token"].clone();
     let leads =
         || release.leader_json(&leader).is_some_and(|report| report["leading"] == true && report["token"] == token);
-    let before = release.pod("k9-ready-nodes-0").expect("a node")["metadata"]["uid"].clone();
-    assert_eq!(release.evict("k9-ready-nodes-0"), 201, "the first node is evicted");
+    let before = release.pod("chart-ready-nodes-0").expect("a node")["metadata"]["uid"].clone();
+    assert_eq!(release.evict("chart-ready-nodes-0"), 201, "the first node is evicted");
     let began = boot_ms();
     let is_back = || {
-        let pod = release.pod("k9-ready-nodes-0").filter(|pod| pod["metadata"]["uid"] != before)?;
+        let pod = release.pod("chart-ready-nodes-0").filter(|pod| pod["metadata"]["uid"] != before)?;
         (condition(&pod, "ContainersReady").is_some() && pod["status"]["podIP"].is_string()).then_some(())
     };
     eventually("the evicted node restarts", LONG, is_back);
-    assert_eq!(release.evict("k9-ready-nodes-1"), 429, "the restarted node cannot vote yet");
+    assert_eq!(release.evict("chart-ready-nodes-1"), 429, "the restarted node cannot vote yet");
     let mut rejections = 0;
-    eventually("the second node is evicted", LONG, || {
+    wait_until("the second node is evicted", LONG, || {
         assert!(leads(), "leadership is lost after {:.1} s", seconds_since(began));
-        let status = release.evict("k9-ready-nodes-1");
+        let status = release.evict("chart-ready-nodes-1");
         rejections += usize::from(status == 429);
-        (status == 201).then_some(())
+        status == 201
     });
     let took = seconds_since(began);
     // One TTL plus one quarantine.
     let until = boot_ms() + 8000 + 8800;
-    eventually("a ttl and a quarantine pass", LONG, || {
+    wait_until("a ttl and a quarantine pass", LONG, || {
         assert!(leads(), "leadership is lost after {:.1} s", seconds_since(began));
-        (boot_ms() > until).then_some(())
+        boot_ms() > until
     });
     figure(
         "two evictions",
@@ -194,7 +194,7 @@ fn nodes_are_ready_when_they_vote(cluster: &Cluster) {
 /// Upgrades from 0.2.0, which sets no role labels, while a caller watches the Service.
 fn to_label(cluster: &Cluster) {
     let first = chart_of(Released::oldest());
-    let release = Release::new(cluster, "k9-to-label", &["app.port=8080"]);
+    let release = Release::new(cluster, "chart-to-label", &["app.port=8080"]);
     let witness = Witness::start(cluster, &release.name, "redleader");
     accepted(&release, &first, &[&tag(&Released::oldest().image())]);
     release.settle(3);
@@ -204,14 +204,14 @@ fn to_label(cluster: &Cluster) {
     // The old values lack the sections that were added since.
     must_succeed("old values", put(&release, &chart(), &[], &["--reuse-values", "--dry-run=server"]));
     let leader = upgraded(&release, "readiness to label", &["mode=label"]);
-    eventually("all replicas are Ready", LONG, || (release.ready().len() == 3).then_some(()));
+    wait_until("all replicas are Ready", LONG, || release.ready().len() == 3);
     assert_eq!(release.role(&leader).as_deref(), Some("leader"));
-    let status = ["rollout", "status", "-n", &release.name, "deployment/k9-to-label", "--timeout=30s"];
+    let status = ["rollout", "status", "-n", &release.name, "deployment/chart-to-label", "--timeout=30s"];
     must_succeed("rollout status", cluster.try_kubectl(&status));
     // The old standbys are Ready, so the Service selects by label until the rollout ends, but not afterwards.
     for selects in [true, false] {
         upgraded(&release, "label to readiness", &["mode=readiness"]);
-        let path = "/api/v1/namespaces/k9-to-label/services/k9-to-label";
+        let path = "/api/v1/namespaces/chart-to-label/services/chart-to-label";
         let selector = cluster.get(path).expect("the Service")["spec"]["selector"].clone();
         assert_eq!(selector["redleader.dev/role"] == "leader", selects, "{selector}");
     }

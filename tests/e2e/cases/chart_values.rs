@@ -30,7 +30,7 @@ pub const CASES: &[Case] = &[
     ),
 ];
 
-const NAMESPACE: &str = "k9-values-2";
+const NAMESPACE: &str = "chart-values-2";
 
 /// Returns all objects of the chart after a server-side dry run.
 fn objects(
@@ -152,7 +152,7 @@ fn any_name(cluster: &Cluster) {
         objects(cluster, &chart(), release, &values, &[]).unwrap_or_else(|err| panic!("{release}: {err}"));
     }
     // A version may contain characters that a label may not.
-    let directory = cluster.root().join("k9-names");
+    let directory = cluster.root().join("chart-names");
     std::fs::create_dir_all(&directory).expect("the directory is writable");
     let mut pack = cluster.command("helm");
     pack.args(["package", "--app-version", "1.0.0+build.7", "--version", "1.0.0+7", "-d"]).arg(&directory);

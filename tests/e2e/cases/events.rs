@@ -13,7 +13,7 @@ use crate::pod::{condition, name, process};
 use crate::release::{LONG, ONE_NODE, Release};
 use crate::witness::Witness;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -111,7 +111,7 @@ const EVENTS: [(&str, Event); 7] = [
 ];
 
 fn all_events(cluster: &Cluster, mode: &Mode) {
-    let mut release = Release::new(cluster, &format!("k2-{}", mode.name), mode.values);
+    let mut release = Release::new(cluster, &format!("events-{}", mode.name), mode.values);
     let mut witness = Witness::start(cluster, &release.name, mode.container);
     release.install();
     release.settle(3);
@@ -251,7 +251,7 @@ fn delete(_: &Mode, release: &mut Release<'_>, leader: &str) -> Option<u64> {
 
 /// Evicts the pod like `kubectl drain`, retrying while a PodDisruptionBudget forbids it.
 fn evict(_: &Mode, release: &mut Release<'_>, leader: &str) -> Option<u64> {
-    eventually("the eviction is allowed", LONG, || (release.evict(leader) == 201).then_some(()));
+    wait_until("the eviction is allowed", LONG, || release.evict(leader) == 201);
     release.next_leader(&[leader]);
     None
 }
@@ -261,7 +261,7 @@ fn kill_app(mode: &Mode, release: &mut Release<'_>, leader: &str) -> Option<u64>
     release.kill(leader, "web");
     // With the wrapper, the next app process may start in another pod.
     let is_new = || mode.container == "app" || process(leader, "web").is_some_and(|pid| Some(pid) != old);
-    eventually("the app runs again", LONG, || is_new().then_some(()));
+    wait_until("the app runs again", LONG, is_new);
     None
 }
 
@@ -270,9 +270,7 @@ fn roll_out(mode: &Mode, release: &mut Release<'_>, _: &str) -> Option<u64> {
     let image = if release.values.iter().any(|value| value.ends_with(WEB_2)) { WEB } else { WEB_2 };
     let flags: &[&str] = if mode.helm_waits { &["--wait"] } else { &[] };
     must_succeed("helm upgrade", release.upgrade(&[&format!("app.image={image}")], flags));
-    eventually("all pods are replaced", LONG, || {
-        release.pods().iter().all(|pod| !old.contains(&name(pod))).then_some(())
-    });
+    wait_until("all pods are replaced", LONG, || release.pods().iter().all(|pod| !old.contains(&name(pod))));
     None
 }
 
@@ -313,7 +311,7 @@ impl<'a> NodeLossRelease<'a> {
     fn new(cluster: &'a Cluster, mode: Mode) -> Self {
         let mut values = mode.values.to_vec();
         values.extend([ONE_NODE, ON_SURVIVOR, "replicas=2", ANTI_AFFINITY_KEY, ANTI_AFFINITY_SELECTOR]);
-        let release = Release::new(cluster, &format!("k2-lost-{}", mode.name), &values);
+        let release = Release::new(cluster, &format!("events-lost-{}", mode.name), &values);
         let witness = Witness::start(cluster, &release.name, mode.container);
         release.install();
         Self { mode, release, witness }
@@ -375,9 +373,9 @@ fn node_lost(cluster: &Cluster) {
     wait_for_node(cluster, "Unknown");
     for (setup, leader) in all.iter().zip(&after) {
         let service = setup.release.service();
-        eventually("the Service reaches only the new leader", LONG, || {
+        wait_until("the Service reaches only the new leader", LONG, || {
             let answers = (0..10).map(|_| call(&service));
-            answers.into_iter().all(|name| name.as_ref() == Some(leader)).then_some(())
+            answers.into_iter().all(|name| name.as_ref() == Some(leader))
         });
     }
     for ((setup, callers), leader) in all.into_iter().zip(callers).zip(after) {

@@ -6,7 +6,7 @@ use crate::case::Case;
 use crate::cluster::{Cluster, HOST, fails_with, must_succeed, seconds_since};
 use crate::release::{LONG, Release, chart};
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, eventually, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new("failed-install-rollback", rollbacks, "only rollbacks that could cause two leaders are rejected"),
@@ -50,7 +50,7 @@ fn rollbacks(cluster: &Cluster) {
     must_succeed("as documented", release.upgrade(&[], &["--force-conflicts"]));
     release.uninstall();
     let path = "/api/v1/namespaces/rollback/configmaps?labelSelector=app.kubernetes.io%2Finstance";
-    eventually("no rollback guard is left", LONG, || cluster.list(path).is_empty().then_some(()));
+    wait_until("no rollback guard is left", LONG, || cluster.list(path).is_empty());
 }
 
 fn install_after_uninstall(cluster: &Cluster) {
@@ -72,7 +72,7 @@ fn install_after_uninstall(cluster: &Cluster) {
     fails_with(&install("redis.addresses={x,y,z}"), &["pods of an earlier release"]);
     must_succeed("the same nodes", install("replicas=2"));
     cluster.patch(&pod, &json!({"metadata": {"finalizers": null}}));
-    eventually("the pod is gone", LONG, || release.all_pods().is_empty().then_some(()));
+    wait_until("the pod is gone", LONG, || release.all_pods().is_empty());
     must_succeed("other nodes", install("redis.addresses={x,y,z}"));
 }
 

@@ -16,7 +16,7 @@ use crate::release::{LONG, Release, chart};
 use crate::released::{chart_of, tag};
 use crate::witness::Witness;
 use test_support::figures::figure;
-use test_support::wait::{eventually, let_time_pass};
+use test_support::wait::{eventually, let_time_pass, wait_until};
 use test_support::{Released, Scale, scale};
 
 pub const CASES: &[Case] = &[
@@ -97,7 +97,7 @@ fn every_mode(cluster: &Cluster) {
 }
 
 fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: &Path) {
-    let name = format!("k10-{}-{}", setup.name, from.name.replace('.', "-"));
+    let name = format!("upgraded-{}-{}", setup.name, from.name.replace('.', "-"));
     let old_image = from.image();
     let mut release = Release::new(cluster, &name, &[setup.values, &[tag(&old_image).as_str()]].concat());
     let has_nodes = setup.name != LEASE.name;
@@ -158,7 +158,7 @@ fn only_late_answers_are_excused(_: &Cluster) {
 fn gitops_upgrade(cluster: &Cluster) {
     let first = chart_of(Released::oldest());
     let values = ["app.port=8080", "nodes.existingSecret=nodes", &tag(&Released::oldest().image())];
-    let mut release = Release::new(cluster, "k10-gitops", &values);
+    let mut release = Release::new(cluster, "upgraded-gitops", &values);
     cluster.kubectl(&["create", "secret", "generic", "nodes", "-n", &release.name, "--from-literal=password=secret"]);
     let witness = Witness::start(cluster, &release.name, "redleader");
     sync(&release, &first);
@@ -197,10 +197,10 @@ fn report_upgrade(what: &str, seen: &CallLog) {
 
 #[track_caller]
 fn rolled_out(release: &Release<'_>, image: &str) {
-    eventually("all pods run the target version", LONG, || {
+    wait_until("all pods run the target version", LONG, || {
         let pods = release.pods();
         // Check the spec, because the runtime may report another tag of the same image in the status.
-        (pods.len() == 3 && pods.iter().all(|pod| pod["spec"].to_string().contains(image))).then_some(())
+        pods.len() == 3 && pods.iter().all(|pod| pod["spec"].to_string().contains(image))
     });
 }
 

@@ -33,7 +33,7 @@ pub const CASES: &[Case] = &[
 const POD: &str = r#"
 apiVersion: v1
 kind: Pod
-metadata: {name: bare, namespace: k8}
+metadata: {name: bare, namespace: image}
 spec:
   automountServiceAccountToken: false
   securityContext: {runAsNonRoot: true, runAsUser: 1000900123, runAsGroup: 0, seccompProfile: {type: RuntimeDefault}}
@@ -51,13 +51,13 @@ fn runs_restricted(cluster: &Cluster) {
     let size = std::fs::metadata(cluster.root().join("redleader.tar")).expect("the archive is there").len();
     figure("image", &format!("{size} bytes as an archive"));
     assert!(size <= MAX_SIZE, "{size} bytes, more than {MAX_SIZE}");
-    cluster.namespace("k8");
+    cluster.namespace("image");
     let pod = POD.replace("IMAGE", IMAGE).replace("HOST", HOST);
     let unrestricted = pod.replace("readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}", "");
-    let err = dry_run(cluster, "k8", &unrestricted, &[]).expect_err("restricted is not enforced");
+    let err = dry_run(cluster, "image", &unrestricted, &[]).expect_err("restricted is not enforced");
     assert!(err.contains("violates PodSecurity"), "{err}");
     cluster.apply(&pod);
-    let path = "/api/v1/namespaces/k8/pods/bare";
+    let path = "/api/v1/namespaces/image/pods/bare";
     eventually("the pod runs", LONG, || cluster.get(path).filter(|pod| condition(pod, "Ready") == Some("True")));
     let report = eventually("the pod answers", LONG, || cluster.get(&format!("{path}:9797/proxy/leader")));
     assert_eq!(report["leading"], false, "{report}");
@@ -65,11 +65,11 @@ fn runs_restricted(cluster: &Cluster) {
     let pod = cluster.get(path).expect("the pod is there");
     let restarts = |pod: &Value| pod["status"]["containerStatuses"][0]["restartCount"].as_u64();
     assert_eq!(restarts(&pod), Some(0), "{}", pod["status"]);
-    let rejected = cluster.try_kubectl(&["exec", "-n", "k8", "bare", "--", "/bin/sh", "-c", "true"]);
+    let rejected = cluster.try_kubectl(&["exec", "-n", "image", "bare", "--", "/bin/sh", "-c", "true"]);
     assert!(!rejected.status.success(), "there is a shell in the image");
-    let version = cluster.kubectl(&["exec", "-n", "k8", "bare", "--", "/redleader", "--version"]);
+    let version = cluster.kubectl(&["exec", "-n", "image", "bare", "--", "/redleader", "--version"]);
     assert!(version.contains(env!("CARGO_PKG_VERSION")), "{version}");
-    cluster.kubectl(&["delete", "pod", "-n", "k8", "bare", "--grace-period=5"]);
+    cluster.kubectl(&["delete", "pod", "-n", "image", "bare", "--grace-period=5"]);
 }
 
 /// Installs only from dist/, without anything from the sources or another build.

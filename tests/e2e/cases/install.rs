@@ -11,7 +11,7 @@ use crate::cluster::{Cluster, package, seconds_since};
 use crate::pod::{metrics, name, report};
 use crate::release::{LONG, PUBLISHED, Release, chart, render};
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new("install-names", documented_names, "the documented install creates the objects that the docs name"),
@@ -37,14 +37,14 @@ fn documented_names(cluster: &Cluster) {
 }
 
 fn default_install(cluster: &Cluster) {
-    let mut release = Release::new(cluster, "k1", &PUBLISHED);
+    let mut release = Release::new(cluster, "install", &PUBLISHED);
     release.values.retain(|value| !value.starts_with("nodes.count="));
     let began = boot_ms();
     let notes = release.install();
     figure("helm install", &format!("ended with a leader after {:.1} s, three nodes of its own", seconds_since(began)));
     assert!(notes.contains("in mode label"), "{notes}");
     let leader = release.settle(3);
-    eventually("all pods are Ready", LONG, || (release.ready().len() == 3).then_some(()));
+    wait_until("all pods are Ready", LONG, || release.ready().len() == 3);
     eventually("the leader answers the Service", LONG, || call(&release.service()));
     let caller = Caller::start(&release.service());
     let_time_pass("many calls of the Service", Duration::from_secs(3));
@@ -56,7 +56,7 @@ fn default_install(cluster: &Cluster) {
     for pod in release.pods() {
         let report = eventually("every pod reports the holder", LONG, || report(&pod));
         assert_eq!(report["holder"], leader.as_str(), "{report}");
-        assert_eq!(report["lock"], "redleader:k1/k1", "the lock is named after namespace and release");
+        assert_eq!(report["lock"], "redleader:install/install", "the lock is named after namespace and release");
         let memory = eventually("the kubelet reports the metric", LONG, || {
             kubelet(&release, &pod, "container_memory_working_set_bytes")
         });
@@ -77,9 +77,9 @@ fn outputs_agree(release: &Release<'_>, leader: &str) {
     let lease = release.cluster.kubectl(&["get", "lease", "-n", &release.name, "who-leads"]);
     assert!(lease.contains(leader), "{lease}");
     let lease = release.lease("who-leads").expect("the Lease");
-    assert_eq!(lease["metadata"]["annotations"]["redleader.dev/lock"], "redleader:k1/k1", "{lease}");
+    assert_eq!(lease["metadata"]["annotations"]["redleader.dev/lock"], "redleader:install/install", "{lease}");
     let log = release.cluster.kubectl(&["logs", "-n", &release.name, leader, "-c", "redleader"]);
-    assert!(log.contains("redleader:k1/k1"), "the log names the lock: {log}");
+    assert!(log.contains("redleader:install/install"), "the log names the lock: {log}");
     let printed = eventually("the Event is there", LONG, || {
         let printed = release.cluster.kubectl(&["describe", "pod", "-n", &release.name, leader]);
         printed.contains("LeaderElected").then_some(printed)
@@ -135,7 +135,7 @@ fn report_time_to_lead(release: &Release<'_>, of: &str) {
 fn restart_all(release: &Release<'_>) {
     for count in [0, 3] {
         release.scale(count);
-        eventually("the pod count matches", LONG, || (release.all_pods().len() == count).then_some(()));
+        wait_until("the pod count matches", LONG, || release.all_pods().len() == count);
     }
     release.settle(3);
 }
@@ -151,11 +151,11 @@ fn leaves_nothing(release: &Release<'_>) {
     let kinds: Vec<&str> =
         kinds.lines().filter(|kind| !kind.starts_with("events") && !is_transient_kind(kind)).collect();
     let own = ["configmap/kube-root-ca.crt", "serviceaccount/default"];
-    eventually("nothing is left", LONG, || {
+    wait_until("nothing is left", LONG, || {
         let arguments = ["get", &kinds.join(","), "-n", &release.name, "-o", "name", "--ignore-not-found"];
         let report = release.cluster.kubectl(&arguments);
         let left: Vec<&str> = report.lines().filter(|line| !own.contains(line)).collect();
-        left.is_empty().then_some(())
+        left.is_empty()
     });
     figure("helm uninstall", "nothing is left in the namespace");
 }

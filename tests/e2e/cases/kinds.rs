@@ -12,7 +12,7 @@ use crate::pod::{condition, name};
 use crate::release::{LONG, Release};
 use crate::witness::Witness;
 use crate::workload::Workload;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -102,7 +102,7 @@ fn jobs(cluster: &Cluster) {
     }
     let app = Workload { release, selector: "app%3Dmy-app" };
     let first = app.settle(2);
-    eventually("the first Job starts its work", LONG, || (app_log(release, &first).len() == 1).then_some(()));
+    wait_until("the first Job starts its work", LONG, || app_log(release, &first).len() == 1);
     release.kill(&first, "sh");
     for job in ["one", "two"] {
         eventually("the job ends", LONG, || {

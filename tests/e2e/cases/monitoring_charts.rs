@@ -111,13 +111,13 @@ fn define_grafana_dashboards(cluster: &Cluster) {
 fn from_the_last_release(cluster: &Cluster) {
     let [old, new] = [&root_of(Released::newest()), package()].map(|root| root.join("charts/redleader-monitoring"));
     define_grafana_dashboards(cluster);
-    let mut release = Release::new(cluster, "k10-monitoring", &[]);
+    let mut release = Release::new(cluster, "upgraded-monitoring", &[]);
     let select = |grafana: &str| format!("dashboards.operator.instanceSelector.grafana={grafana}");
     let usual = "rules.enabled=false,clusterLabel=dc,commonLabels.team=night,dashboards.operator.enabled=true";
     release.values = vec![usual.into(), select("a")];
     let read = |field: &str| {
         let path = format!("jsonpath={{.items[*].{field}}}");
-        cluster.kubectl(&["get", "cm,grafanadashboards", "-n", "k10-monitoring", "-l", "team=night", "-o", &path])
+        cluster.kubectl(&["get", "cm,grafanadashboards", "-n", "upgraded-monitoring", "-l", "team=night", "-o", &path])
     };
     must_succeed("helm install", release.put("install", &old, &[]));
     let before = read("metadata.uid");

@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, WEB, enter, must_succeed};
 use crate::pod::{self, SLOW_TIMEOUT, condition, name};
 use crate::release::{LONG, Release, remaining_problems};
 use test_support::figures::figure;
-use test_support::wait::eventually;
+use test_support::wait::wait_until;
 
 pub const CASES: &[Case] = &[
     // It uses only the surviving Kubernetes node, and leaves packet filter rules behind, so it runs late.
@@ -37,14 +37,14 @@ const VALUES: [&str; 7] = [
 ];
 
 fn network_policies(cluster: &Cluster) {
-    let (mut release, leader) = Release::up(cluster, "k9-network", &VALUES, 2);
+    let (mut release, leader) = Release::up(cluster, "chart-network", &VALUES, 2);
     start_outside_pods(&release);
-    let node = address(&pod(&release, "k9-network-nodes-0"), 6379);
+    let node = address(&pod(&release, "chart-network-nodes-0"), 6379);
     for pod in ["stranger", "scraper", leader.as_str()] {
         assert!(reaches(&release, pod, &node), "{pod} is blocked before policies are enforced");
     }
     cluster.part("start", "policies");
-    eventually("the policy is enforced", LONG, || (!reaches(&release, "stranger", &node)).then_some(()));
+    wait_until("the policy is enforced", LONG, || !reaches(&release, "stranger", &node));
     let token = release.leader_json(&leader).expect("the leader reports its state")["token"].clone();
     check_connectivity(&release, true);
     assert_eq!(
@@ -57,9 +57,9 @@ fn network_policies(cluster: &Cluster) {
     let from = "networkPolicy.from[0].podSelector.matchLabels.may=scrape";
     let nodes_from = from.replace(".from", ".nodesFrom");
     must_succeed("helm upgrade", release.upgrade(&[from, &nodes_from, "podAnnotations.turn=2nd"], &[]));
-    eventually("all pods are replaced", LONG, || {
+    wait_until("all pods are replaced", LONG, || {
         let is_new = |pod: &Value| pod["metadata"]["annotations"]["turn"] == "2nd";
-        (release.pods().len() == 2 && release.pods().iter().all(is_new)).then_some(())
+        release.pods().len() == 2 && release.pods().iter().all(is_new)
     });
     let second = release.settle(2);
     check_connectivity(&release, false);
@@ -140,9 +140,7 @@ pub fn start_pods(release: &Release<'_>, pods: [(&str, &str); 2]) {
              {{allowPrivilegeEscalation: false, capabilities: {{drop: [ALL]}}}}}}\n",
             release.name
         ));
-        eventually("the pod is Ready", LONG, || {
-            (condition(&self::pod(release, pod), "Ready") == Some("True")).then_some(())
-        });
+        wait_until("the pod is Ready", LONG, || condition(&self::pod(release, pod), "Ready") == Some("True"));
     }
 }
 

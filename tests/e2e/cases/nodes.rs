@@ -7,7 +7,7 @@ use crate::cluster::{Cluster, seconds_since};
 use crate::pod::{leads, name};
 use crate::release::{LONG, Release};
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, stays_true};
+use test_support::wait::{boot_ms, eventually, stays_true, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -29,15 +29,15 @@ fn scale(release: &Release<'_>, count: u32) {
 }
 
 fn all_down(cluster: &Cluster) {
-    let (release, _) = Release::up(cluster, "k4-down", &["mode=readiness", "app.port=8080"], 3);
+    let (release, _) = Release::up(cluster, "redis-down", &["mode=readiness", "app.port=8080"], 3);
     let restarts = release.restarts();
     scale(&release, 0);
-    eventually("nobody is Ready", LONG, || (release.leader().is_none() && release.ready().is_empty()).then_some(()));
+    wait_until("nobody is Ready", LONG, || release.leader().is_none() && release.ready().is_empty());
     stays_true("nobody is Ready and nothing restarts", Duration::from_secs(20), || {
         release.ready().is_empty() && release.restarts() == restarts
     });
     scale(&release, 3);
-    eventually("the nodes are Ready", LONG, || (release.nodes_ready() == 3).then_some(()));
+    wait_until("the nodes are Ready", LONG, || release.nodes_ready() == 3);
     let began = boot_ms();
     eventually("a leader is elected", LONG, || release.leader());
     let took = seconds_since(began);
@@ -49,7 +49,7 @@ fn all_down(cluster: &Cluster) {
 }
 
 fn rolling_restart(cluster: &Cluster) {
-    let release = Release::new(cluster, "k4-roll", &["app.port=8080", "replicas=1", "nodes.existingSecret=saved"]);
+    let release = Release::new(cluster, "redis-roll", &["app.port=8080", "replicas=1", "nodes.existingSecret=saved"]);
     // A generated password, saved by an editor that adds a byte order mark and CRLF.
     let password = "--from-literal=password=\u{feff}#a+b/$c`=\r\n";
     cluster.kubectl(&["create", "secret", "generic", "saved", "-n", &release.name, password]);
@@ -58,7 +58,7 @@ fn rolling_restart(cluster: &Cluster) {
     let token = release.leader_json(&leader).expect("the leader reports its state")["token"].clone();
     let before: Vec<String> = uids(&release);
     let began = boot_ms();
-    release.cluster.kubectl(&["rollout", "restart", "-n", &release.name, "statefulset/k4-roll-nodes"]);
+    release.cluster.kubectl(&["rollout", "restart", "-n", &release.name, "statefulset/redis-roll-nodes"]);
     leads_through_restart(&release, &before, &leader);
     figure("rolling restart of Redis nodes", &format!("{:.0} s, the same leadership throughout", seconds_since(began)));
     assert_eq!(
@@ -75,10 +75,10 @@ fn uids(release: &Release<'_>) -> Vec<String> {
 
 /// Asserts that the leader keeps leading until every Redis pod has been replaced and is Ready.
 fn leads_through_restart(release: &Release<'_>, before: &[String], leader: &str) {
-    eventually("all Redis pods are replaced", LONG, || {
+    wait_until("all Redis pods are replaced", LONG, || {
         let report = release.leader_json(leader);
         assert!(report.as_ref().is_some_and(leads), "{report:?}");
         let now = uids(release);
-        (now.len() == 3 && release.nodes_ready() == 3 && now.iter().all(|uid| !before.contains(uid))).then_some(())
+        now.len() == 3 && release.nodes_ready() == 3 && now.iter().all(|uid| !before.contains(uid))
     });
 }

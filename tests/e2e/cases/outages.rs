@@ -19,7 +19,7 @@ use crate::pod::{
 use crate::poller::Poller;
 use crate::release::{LONG, PUBLISHED, Release};
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, stays_true};
+use test_support::wait::{boot_ms, eventually, stays_true, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -60,7 +60,7 @@ fn release_behind<'a>(cluster: &'a Cluster, name: &str, proxy: &ApiProxy) -> Rel
 
 fn slow(cluster: &Cluster) {
     let proxy = ApiProxy::open(cluster, 7443);
-    let release = release_behind(cluster, "k3-slow", &proxy);
+    let release = release_behind(cluster, "api-outage-slow", &proxy);
     release.install();
     let leader = release.settle(3);
     release.wait_published(&leader);
@@ -75,8 +75,8 @@ fn slow(cluster: &Cluster) {
     let slow = Extends::of(&release, pod);
     assert_eq!(slow.token, steady.token, "leadership is unchanged");
     slow.check(&steady, "answers of the API server after 4 s");
-    eventually("the label is restored despite the slow API server", LONG, || {
-        (release.role(&leader).as_deref() == Some("leader")).then_some(())
+    wait_until("the label is restored despite the slow API server", LONG, || {
+        release.role(&leader).as_deref() == Some("leader")
     });
     resign(redleader(&leader), COOLDOWN);
     let next = wait_next_leader(&pods, &[&leader]);
@@ -169,7 +169,7 @@ const FAULTS: [(ApiFault, u32); 5] = [
 
 fn faults(cluster: &Cluster) {
     let proxy = ApiProxy::open(cluster, 7444);
-    let release = release_behind(cluster, "k3-faults", &proxy);
+    let release = release_behind(cluster, "api-outage-faults", &proxy);
     release.install();
     let first = release.settle(3);
     release.wait_published(&first);
@@ -287,7 +287,7 @@ fn history(release: &Release<'_>, version: &Value) -> Vec<(String, String)> {
 
 /// Silently drops the connections of all replicas at the moment when leadership moves.
 fn dropped_connections(cluster: &Cluster) {
-    let (release, first) = Release::up(cluster, "k3-dead-flow", &PUBLISHED, 3);
+    let (release, first) = Release::up(cluster, "api-outage-dead-flow", &PUBLISHED, 3);
     release.wait_published(&first);
     let pods = release.pods();
     let firewalls: Vec<(Firewall, usize)> = pods.iter().map(|pod| Firewall::across_open_flows(address(pod))).collect();
@@ -296,9 +296,7 @@ fn dropped_connections(cluster: &Cluster) {
     resign(redleader(&first), COOLDOWN);
     let next = wait_next_leader(&pods, &[&first]);
     let won = boot_ms();
-    eventually("the new leader has the label", LONG, || {
-        (release.role(&next).as_deref() == Some("leader")).then_some(())
-    });
+    wait_until("the new leader has the label", LONG, || release.role(&next).as_deref() == Some("leader"));
     let labelled = seconds_since(won);
     release.wait_published(&next);
     let all = seconds_since(won);

@@ -16,7 +16,7 @@ use crate::pod::{
 use crate::poller::{Poller, Reply};
 use crate::release::{LONG, PUBLISHED, Release};
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, stays_true};
+use test_support::wait::{boot_ms, eventually, stays_true, wait_until};
 use test_support::{assert_safe, scale};
 
 pub const CASES: &[Case] = &[
@@ -39,13 +39,11 @@ fn partition_length() -> Duration {
 }
 
 fn partitioned_leader(cluster: &Cluster) {
-    let (release, isolated) = Release::up(cluster, "k3-cut", &PUBLISHED, 3);
+    let (release, isolated) = Release::up(cluster, "api-outage-cut", &PUBLISHED, 3);
     release.wait_published(&isolated);
     let pods = release.pods();
     let isolated_pod = pod_named(&pods, &isolated);
-    eventually("/routez returns 200 on every pod", LONG, || {
-        pods.iter().all(|pod| routez(pod) == Some(200)).then_some(())
-    });
+    wait_until("/routez returns 200 on every pod", LONG, || pods.iter().all(|pod| routez(pod) == Some(200)));
     let firewall = Firewall::around(address(isolated_pod));
     let pollers: Vec<Poller> = pods.iter().map(|pod| Poller::start(pod, "/routez")).collect();
     let service = release.service();
@@ -56,16 +54,16 @@ fn partitioned_leader(cluster: &Cluster) {
         routed.sample(&release);
         leading(&pods).map(name).filter(|pod| *pod != isolated)
     });
-    eventually("the successor clears the label", LONG, || {
+    wait_until("the successor clears the label", LONG, || {
         routed.sample(&release);
         let has_role = |pod: &str, role: &str| release.role(pod).as_deref() == Some(role);
-        (has_role(&isolated, "standby") && has_role(&next, "leader")).then_some(())
+        has_role(&isolated, "standby") && has_role(&next, "leader")
     });
     let cleared = seconds_since(began);
     figure("leader partitioned from the API", &format!("label cleared {cleared:.1} s after resign"));
-    eventually("the successor answers", LONG, || {
+    wait_until("the successor answers", LONG, || {
         routed.sample(&release);
-        (call(&service).as_ref() == Some(&next)).then_some(())
+        call(&service).as_ref() == Some(&next)
     });
     stays_true("the partitioned pod reports a pending label", partition_length(), || {
         routed.sample(&release);
@@ -73,10 +71,10 @@ fn partitioned_leader(cluster: &Cluster) {
     });
     let back = boot_ms();
     drop(firewall);
-    eventually("the healed pod publishes its state", LONG, || {
+    wait_until("the healed pod publishes its state", LONG, || {
         routed.sample(&release);
         let is_published = pending(isolated_pod) == 0.0 && routez(isolated_pod) == Some(200);
-        (is_published && reason(&release, &isolated) == "Resign").then_some(())
+        is_published && reason(&release, &isolated) == "Resign"
     });
     report_recovery("partitioned leader, after healing", back);
     caller.finish();
@@ -152,7 +150,7 @@ fn logged_at(release: &Release<'_>, pod: &str, message: &str) -> u64 {
 const MAX_EXIT_MILLIS: u64 = 5 * 2000;
 
 fn shutdown_while_partitioned(cluster: &Cluster) {
-    let (release, isolated) = Release::up(cluster, "k3-leaving", &PUBLISHED, 3);
+    let (release, isolated) = Release::up(cluster, "api-outage-leaving", &PUBLISHED, 3);
     release.wait_published(&isolated);
     let pods = release.pods();
     let pid = redleader(&isolated);
@@ -160,7 +158,7 @@ fn shutdown_while_partitioned(cluster: &Cluster) {
     let poller = Poller::start(pod_named(&pods, &isolated), "/readyz");
     release.cluster.kubectl(&["delete", "pod", "-n", &release.name, &isolated, "--wait=false"]);
     let next = wait_next_leader(&pods, &[&isolated]);
-    eventually("the process exits", LONG, || (!std::path::Path::new(&format!("/proc/{pid}")).exists()).then_some(()));
+    wait_until("the process exits", LONG, || !std::path::Path::new(&format!("/proc/{pid}")).exists());
     let exited = boot_ms();
     let (_, replies) = poller.finish();
     let led =

@@ -12,7 +12,7 @@ use crate::cluster::{ADMIN, Cluster, seconds_since};
 use crate::pod::{LEADER, ROLE, condition, name, signal, wait_for_process};
 use crate::release::{LONG, ONE_NODE, PUBLISHED, Release};
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, eventually, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -36,19 +36,19 @@ const OWN_POLICY: &str = "admissionPolicy.enabled=true";
 fn admission_policy(cluster: &Cluster) {
     thread::scope(|scope| {
         scope.spawn(|| {
-            let policy = "redleader-k9-policy.k9-policy";
-            let release = elect_under_policy(cluster, "k9-policy", &[OWN_POLICY, "mode=label", "ttl=4s"], policy);
+            let policy = "redleader-chart-policy.chart-policy";
+            let release = elect_under_policy(cluster, "chart-policy", &[OWN_POLICY, "mode=label", "ttl=4s"], policy);
             assert_other_patches_denied(&release, policy, policy);
             release.uninstall();
         });
         scope.spawn(|| {
             let values = [OWN_POLICY, "mode=gate", "ttl=6s"];
-            elect_under_policy(cluster, "k9-gate", &values, "redleader-k9-gate.k9-gate").uninstall();
+            elect_under_policy(cluster, "chart-gate", &values, "redleader-chart-gate.chart-gate").uninstall();
         });
     });
     for kind in ["validatingadmissionpolicies", "validatingadmissionpolicybindings"] {
         let left = cluster.list(&format!("/apis/admissionregistration.k8s.io/v1/{kind}"));
-        let left: Vec<String> = left.iter().map(name).filter(|name| name.starts_with("redleader-k9-")).collect();
+        let left: Vec<String> = left.iter().map(name).filter(|name| name.starts_with("redleader-chart-")).collect();
         assert!(left.is_empty(), "uninstall leaves {left:?} in the cluster");
     }
 }
@@ -266,18 +266,19 @@ fn create_token(release: &Release<'_>, bound: &[&str]) -> String {
 fn budgets(cluster: &Cluster) {
     thread::scope(|scope| {
         scope.spawn(|| one_at_a_time(cluster));
-        scope.spawn(|| no_budget(cluster, "k9-unready", "readiness"));
-        scope.spawn(|| no_budget(cluster, "k9-ungated", "gate"));
+        scope.spawn(|| no_budget(cluster, "chart-unready", "readiness"));
+        scope.spawn(|| no_budget(cluster, "chart-ungated", "gate"));
     });
 }
 
 /// Checks two replicas in mode `label`: while one is not Ready, only that one may be evicted.
 fn one_at_a_time(cluster: &Cluster) {
-    let (release, leader) = Release::up(cluster, "k9-budget", &[ONE_NODE, "app.port=8080", "replicas=2", "ttl=4s"], 2);
+    let (release, leader) =
+        Release::up(cluster, "chart-budget", &[ONE_NODE, "app.port=8080", "replicas=2", "ttl=4s"], 2);
     wait_budget(&release, 1);
     let standby = release.pods().iter().map(name).find(|pod| *pod != leader).expect("two replicas");
     signal(wait_for_process(&standby, "redleader"), Signal::STOP);
-    eventually("the standby is not Ready", LONG, || (release.ready() == [leader.clone()]).then_some(()));
+    wait_until("the standby is not Ready", LONG, || release.ready() == [leader.clone()]);
     wait_budget(&release, 0);
     assert_eq!(release.evict(&leader), 429, "the only Ready pod");
     assert_eq!(release.evict(&standby), 201, "a pod that is not Ready anyway");
@@ -315,7 +316,7 @@ fn no_budget(cluster: &Cluster, release: &str, mode: &str) {
     let budgets: Vec<String> = budgets.iter().map(name).collect();
     assert_eq!(budgets, [format!("{}-nodes", release.name)], "only the Redis nodes have a budget");
     let leader = release.settle(2);
-    eventually("the leader alone is Ready", LONG, || (release.ready() == [leader.clone()]).then_some(()));
+    wait_until("the leader alone is Ready", LONG, || release.ready() == [leader.clone()]);
     let standby = release.pods().into_iter().find(|pod| name(pod) != leader).expect("two replicas");
     assert_eq!(condition(&standby, "Ready"), Some("False"));
     assert_eq!(release.evict(&name(&standby)), 201, "a standby");
@@ -325,11 +326,11 @@ fn no_budget(cluster: &Cluster, release: &str, mode: &str) {
 }
 
 /// A release name of the maximum length.
-const LONG_NAME: &str = "k9-a-release-with-a-name-as-long-as-names-may-be-here";
+const LONG_NAME: &str = "chart-release-with-a-name-as-long-as-a-name-may-be-ok";
 
 fn one_lease(cluster: &Cluster) {
     let long_lease = format!("{}.of-its-own", "lease-".repeat(16).trim_end_matches('-'));
-    let leases = [("k9-lease", "who-leads"), ("k9-lease-2", "k9-lease"), (LONG_NAME, long_lease.as_str())];
+    let leases = [("chart-lease", "who-leads"), ("chart-lease-2", "chart-lease"), (LONG_NAME, long_lease.as_str())];
     thread::scope(|scope| {
         for (name, lease) in leases {
             scope.spawn(move || check_lease_permissions(cluster, name, lease));

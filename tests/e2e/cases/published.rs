@@ -14,7 +14,7 @@ use crate::pod::{leads, metric, name, pod_named, redleader, report, signal, slow
 use crate::release::{LONG, ONE_NODE, Release};
 use test_support::assert_safe;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, let_time_pass, stays_true};
+use test_support::wait::{boot_ms, eventually, let_time_pass, stays_true, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -39,7 +39,7 @@ const TTLS: [(&str, &str, u64); 4] =
     [("half", "500ms", 1), ("more", "1500ms", 2), ("long", "90s", 90), ("longest", "90m", 5400)];
 
 fn whole_seconds(cluster: &Cluster) {
-    let bench = Bench::new(cluster, "c71", &[]);
+    let bench = Bench::new(cluster, "whole-seconds", &[]);
     for (instance, ttl, _) in TTLS {
         let (ttl, lease) = (format!("ttl={ttl}"), format!("publish.lease={instance}"));
         // Longer than the default, so that a busy host does not fail the case.
@@ -47,13 +47,13 @@ fn whole_seconds(cluster: &Cluster) {
         let grace = "terminationGracePeriodSeconds=6000";
         bench.instance(instance, &["replicas=1", "app.port=8080", "mode=label", &ttl, &lease, timeout, grace]);
     }
-    eventually("the node is Ready", LONG, || (bench.release.nodes_ready() == 1).then_some(()));
+    wait_until("the node is Ready", LONG, || bench.release.nodes_ready() == 1);
     // Skip the quarantine, which would delay the first leaders by 99 s and 99 min.
     for instance in ["long", "longest"] {
-        skip_quarantine(&bench.release, &format!("{{redleader:c71/{instance}}}:redleader"));
+        skip_quarantine(&bench.release, &format!("{{redleader:whole-seconds/{instance}}}:redleader"));
         // The replica would not check the lock again until the original quarantine ends.
         let pod = bench.pod_of(instance).expect("the instance's pod");
-        cluster.kubectl(&["delete", "pod", "-n", "c71", &name(&pod)]);
+        cluster.kubectl(&["delete", "pod", "-n", "whole-seconds", &name(&pod)]);
     }
     for (instance, ttl, seconds) in TTLS {
         let lease = eventually("the Lease is there", LONG, || bench.release.lease(instance));
@@ -63,12 +63,14 @@ fn whole_seconds(cluster: &Cluster) {
             let (_, digits) = time.split_once('.').unwrap_or_else(|| panic!("{time} has no fraction"));
             assert_eq!((digits.len(), digits.ends_with('Z')), (7, true), "six digits and a Z: {time}");
         }
-        let codes: Vec<u64> =
-            account_requests(&audit::log(cluster), "c71", instance).into_iter().map(|(_, code)| code).collect();
+        let codes: Vec<u64> = account_requests(&audit::log(cluster), "whole-seconds", instance)
+            .into_iter()
+            .map(|(_, code)| code)
+            .collect();
         let is_rejected = |code: &u64| matches!(code, 400 | 401 | 403 | 422);
         assert!(!codes.is_empty() && !codes.iter().any(is_rejected), "{ttl}: {codes:?}");
         figure("ttl of the Lease", &format!("{ttl} is {seconds} s, {} requests, none rejected", codes.len()));
-        let table = cluster.kubectl(&["get", "lease", "-n", "c71", instance]);
+        let table = cluster.kubectl(&["get", "lease", "-n", "whole-seconds", instance]);
         assert!(table.contains(bench.pod_of(instance).map(|pod| name(&pod)).unwrap_or_default().as_str()));
     }
     bench.remove();
@@ -79,7 +81,7 @@ fn whole_seconds(cluster: &Cluster) {
 fn skip_quarantine(release: &Release<'_>, state: &str) {
     let (password, node) = (release.password(), &release.node_addresses()[0]);
     let has_state = || ask(node, &password, &format!("HEXISTS {state} born")).trim() == "1";
-    eventually("the node has state for the lock", LONG, || has_state().then_some(()));
+    wait_until("the node has state for the lock", LONG, has_state);
     assert_eq!(ask(node, &password, &format!("HSET {state} born 1")).trim(), "0", "the field was there");
 }
 
@@ -160,7 +162,7 @@ fn event(release: &Release<'_>, pod: &Value, note: &str) -> Value {
 fn duplicate_identity(cluster: &Cluster) {
     let identity = ["extraEnv[0].name=REDLEADER_IDENTITY", "extraEnv[0].value=twin"];
     let values = [ONE_NODE, "app.port=8080", "publish.lease=twins", "replicas=2", "ttl=5s"];
-    let (release, first) = Release::up(cluster, "c25", &[&values[..], &identity].concat(), 2);
+    let (release, first) = Release::up(cluster, "same-identity", &[&values[..], &identity].concat(), 2);
     let pods = release.pods();
     let uid = |wanted: &str| pod_named(&pods, wanted)["metadata"]["uid"].as_str().expect("every pod has a UID");
     let shows = |pod: &str| {

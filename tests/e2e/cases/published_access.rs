@@ -12,7 +12,7 @@ use crate::pod::{self, leads, report};
 use crate::release::LONG;
 use test_support::figures::figure;
 use test_support::tunnel::Tunnel;
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, eventually, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -57,7 +57,7 @@ fn metric(bench: &Bench<'_>, pod: &str, name: &str, labels: &[(&str, &str)]) -> 
 }
 
 fn pod_identity(cluster: &Cluster) {
-    let bench = Bench::new(cluster, "c77", &["publish.label=true", "publish.condition=true"]);
+    let bench = Bench::new(cluster, "pod-identity", &["publish.label=true", "publish.condition=true"]);
     let gated = BarePod::new("no-name-gate").env("REDLEADER_KUBE_CONDITION", "on");
     let rejected = [
         (labelled("no-name").without("POD_NAME"), "--kube-label: needs --pod-name, or POD_NAME"),
@@ -82,8 +82,8 @@ fn pod_identity(cluster: &Cluster) {
         let token = token(&bench, pod);
         let reason = publish_error(&bench, pod);
         assert!(reason.contains(named), "{reason}");
-        eventually("the error is counted", LONG, || {
-            (metric(&bench, pod, "publish_errors_total", &[("target", "label"), ("code", code)]) > 0.0).then_some(())
+        wait_until("the error is counted", LONG, || {
+            metric(&bench, pod, "publish_errors_total", &[("target", "label"), ("code", code)]) > 0.0
         });
         assert_eq!(metric(&bench, pod, "publish_pending", &[("target", "label")]), 1.0);
         assert_eq!(report(&bench.running(pod)).expect("the pod answers")["token"], token, "leadership is not affected");
@@ -101,7 +101,7 @@ const CHAINED: &str = "chained.kubernetes.default.svc";
 const PORT: &str = "6444";
 
 fn certificates(cluster: &Cluster) {
-    let bench = Bench::new(cluster, "c79", &["publish.label=true"]);
+    let bench = Bench::new(cluster, "api-ca", &["publish.label=true"]);
     let pki = cluster.root().join("pki");
     make_certificates(&pki);
     // A client that connects by IP address sends no SNI, and gets the first certificate.
@@ -114,12 +114,12 @@ fn certificates(cluster: &Cluster) {
     cluster.part("start", "apiserver-other");
     for ca_config_map in ["leaf", "bundle", "stranger"] {
         let file = format!("--from-file=ca.crt={}", pki.join(format!("{ca_config_map}.ca")).display());
-        cluster.kubectl(&["create", "configmap", "-n", "c79", ca_config_map, &file]);
+        cluster.kubectl(&["create", "configmap", "-n", "api-ca", ca_config_map, &file]);
     }
-    eventually("the other API server is ready", LONG, || {
+    wait_until("the other API server is ready", LONG, || {
         let server = format!("--server=https://{HOST}:{PORT}");
         let output = cluster.try_kubectl(&["get", "--raw", "/readyz", &server]);
-        output.status.success().then_some(())
+        output.status.success()
     });
     figure("one more API server", &format!("ready after {:.1} s", seconds_since(began)));
     let pods = [
@@ -201,7 +201,7 @@ fn openssl(directory: &Path, arguments: &[&str]) {
 const DEAD: &str = "http://127.0.0.1:9";
 
 fn proxies(cluster: &Cluster) {
-    let bench = Bench::new(cluster, "c81", &["publish.label=true"]);
+    let bench = Bench::new(cluster, "api-proxies", &["publish.label=true"]);
     let tunnel = Tunnel::start(HOST);
     let with_environment = |pod: BarePod<'static>| {
         let names = ["HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY"].map(str::to_owned);

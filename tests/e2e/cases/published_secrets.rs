@@ -17,7 +17,7 @@ use crate::node::send_command;
 use crate::pod::{self, get, name, report};
 use crate::release::{LONG, chart, render};
 use test_support::figures::figure;
-use test_support::wait::{eventually, stays_true};
+use test_support::wait::{eventually, stays_true, wait_until};
 
 pub const CASES: &[Case] = &[Case::new(
     "secret-handling",
@@ -55,23 +55,23 @@ const VERBOSE: [&str; 8] = [
 const WRAPPED: [&str; 2] = ["wrap.enabled=true", "app.command={/web}"];
 
 fn secrets(cluster: &Cluster) {
-    let bench = Bench::new(cluster, "c67", &[]);
+    let bench = Bench::new(cluster, "no-leaks", &[]);
     let own = bench.release.password();
     // The two long passwords have the special characters of the short ones.
     let passwords = sample("secret-handling with eight short passwords", passwords(), |password| password.len() > 20);
-    eventually("the node is Ready", LONG, || (bench.release.nodes_ready() == 1).then_some(()));
+    wait_until("the node is Ready", LONG, || bench.release.nodes_ready() == 1);
     send_command(&bench.release.node_addresses()[0], &own, &users(&passwords));
     for (number, password) in passwords.iter().chain([&WRONG.to_owned()]).enumerate() {
         let instance = format!("p{number}");
         let secret = json!({
-            "apiVersion": "v1", "kind": "Secret", "metadata": {"name": instance, "namespace": "c67"},
+            "apiVersion": "v1", "kind": "Secret", "metadata": {"name": instance, "namespace": "no-leaks"},
             "stringData": {"secret": password},
         });
         cluster.apply(&secret.to_string());
         bench.instance(&instance, &strings(&values(&instance, number)));
     }
     // Also cover the chart's generated password, the wait Job, and everything else that `helm install` creates.
-    bench.instance("own", &[&VERBOSE[..7], &["publish.lease=own", "redis.existingSecret=c67-nodes"]].concat());
+    bench.instance("own", &[&VERBOSE[..7], &["publish.lease=own", "redis.existingSecret=no-leaks-nodes"]].concat());
     for number in 0..passwords.len() {
         leads(&bench, &format!("p{number}"));
     }
@@ -118,7 +118,7 @@ fn leads(bench: &Bench<'_>, instance: &str) {
 fn rejected(bench: &Bench<'_>, instance: &str) {
     let pod = eventually("the pod answers", LONG, || bench.pod_of(instance).filter(|pod| report(pod).is_some()));
     let ready = |pod: &Value| get(pod, "/readyz").map(|(status, text)| (status, text.contains("auth")));
-    eventually("/readyz reports the reason", LONG, || (ready(&pod) == Some((503, true))).then_some(()));
+    wait_until("/readyz reports the reason", LONG, || ready(&pod) == Some((503, true)));
     stays_true("the pod does not lead", Duration::from_secs(3), || {
         report(&pod).is_none_or(|report| report["leading"] == false)
     });
@@ -165,13 +165,13 @@ fn nothing_leaks(bench: &Bench<'_>, secrets: &[String], with_wrong_password: &st
 /// to an authenticated client.
 fn search_finds_known_copies(bench: &Bench<'_>, secrets: &[&String]) {
     let cluster = bench.release.cluster;
-    let all = cluster.kubectl(&["get", "secrets", "-n", "c67", "-o", "json"]);
+    let all = cluster.kubectl(&["get", "secrets", "-n", "no-leaks", "-o", "json"]);
     let kept = [("secrets".to_owned(), all)];
     for secret in secrets {
         assert!(!find(&kept, &[secret]).is_empty(), "the search does not find {secret} in its Secret");
     }
     let own = bench.release.password();
-    let words = ["exec", "-n", "c67", "c67-nodes-0", "--", "redis-cli", "--no-auth-warning", "-a", &own];
+    let words = ["exec", "-n", "no-leaks", "no-leaks-nodes-0", "--", "redis-cli", "--no-auth-warning", "-a", &own];
     let report = cluster.kubectl(&[&words[..], &["CONFIG", "GET", "requirepass"]].concat());
     assert!(!find(&[("node".to_owned(), report)], &[&own]).is_empty(), "the node has its password");
     let hits = find(&processes(&bench.release.pods_of("node")), secrets);
@@ -218,7 +218,7 @@ fn lower(encoded: &str) -> String {
 
 fn logs(bench: &Bench<'_>, pod: &Value) -> Vec<Captured> {
     let pod = name(pod);
-    let arguments = ["logs", "-n", "c67", &pod, "--all-containers", "--prefix"];
+    let arguments = ["logs", "-n", "no-leaks", &pod, "--all-containers", "--prefix"];
     let text = bench.release.cluster.kubectl(&arguments);
     assert!(line_with(&text, &["\"DEBUG\""]).is_some(), "{pod} has no debug logs: {text}");
     vec![(format!("log of {pod}"), text)]
@@ -317,7 +317,8 @@ fn objects(bench: &Bench<'_>) -> Vec<Captured> {
     let kinds = cluster.kubectl(&["api-resources", "--verbs=list", "--namespaced", "-o", "name"]);
     let kinds: Vec<&str> = kinds.lines().filter(|kind| *kind != "secrets" && !is_transient_kind(kind)).collect();
     let list: Value =
-        serde_json::from_str(&cluster.kubectl(&["get", &kinds.join(","), "-n", "c67", "-o", "json"])).expect("JSON");
+        serde_json::from_str(&cluster.kubectl(&["get", &kinds.join(","), "-n", "no-leaks", "-o", "json"]))
+            .expect("JSON");
     let items = list["items"].as_array().expect("a list");
     for kind in ["Pod", "Deployment", "StatefulSet", "ConfigMap", "Lease", "Event", "ReplicaSet"] {
         assert!(items.iter().any(|item| item["kind"] == kind), "no {kind} is there");
@@ -327,7 +328,7 @@ fn objects(bench: &Bench<'_>) -> Vec<Captured> {
 
 /// Renders the chart with an existing Secret, including the wait Job and the test hook.
 fn rendered(bench: &Bench<'_>) -> Vec<Captured> {
-    let words = ["c67", "-n", "c67", "--set", "redis.addresses={a,b,c}", "--set", "redis.existingSecret=p1"];
+    let words = ["no-leaks", "-n", "no-leaks", "--set", "redis.addresses={a,b,c}", "--set", "redis.existingSecret=p1"];
     let text = render(bench.release.cluster, &chart(), &words).expect("the chart renders");
     assert!(text.contains("kind: Job") && text.contains("kind: Deployment"), "{text}");
     vec![("chart rendered".to_owned(), text), ("chart notes".to_owned(), bench.release.helm(&["get", "notes"]))]

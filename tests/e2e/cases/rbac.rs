@@ -15,7 +15,7 @@ use crate::pod::{self, name, redleader, report, signal};
 use crate::release::{LONG, PUBLISHED, Release, remaining_problems};
 use test_support::figures::figure;
 use test_support::scale;
-use test_support::wait::{eventually, let_time_pass};
+use test_support::wait::{eventually, let_time_pass, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -34,7 +34,7 @@ pub const CASES: &[Case] = &[
 type Permissions = BTreeSet<String>;
 
 fn minimal_permissions(cluster: &Cluster) {
-    let bench = Bench::new(cluster, "k6", &[]);
+    let bench = Bench::new(cluster, "rbac", &[]);
     // Each bit enables one publisher. SCALE=ci takes none, each one alone, and all.
     let sets =
         sample("rbac-minimal with two or three publishers", 0..16_u8, |bits| bits.count_ones() <= 1 || *bits == 15);
@@ -49,9 +49,9 @@ fn minimal_permissions(cluster: &Cluster) {
     let leaders: Vec<Value> = combinations.iter().map(|of| leader(&bench, of, "")).collect();
     // A successor patches the Lease only if the first leader has created it.
     for (_, account) in sets.iter().zip(&combinations).filter(|(bits, _)| *bits & 0b1000 != 0) {
-        eventually(&format!("{account} has created its Lease"), LONG, || {
-            let requests = account_requests(&audit::log(cluster), "k6", account);
-            requests.iter().any(|(what, code)| what == "create leases" && *code == 201).then_some(())
+        wait_until(&format!("{account} has created its Lease"), LONG, || {
+            let requests = account_requests(&audit::log(cluster), "rbac", account);
+            requests.iter().any(|(what, code)| what == "create leases" && *code == 201)
         });
     }
     // Leaders that are paused for longer than the TTL are replaced, so the new leaders have a predecessor to clear.
@@ -72,7 +72,7 @@ fn minimal_permissions(cluster: &Cluster) {
         assert_eq!(rbac.granted(combination).is_empty(), bits == 0, "{combination}: only publishers get a Role");
     }
     assert_eq!(
-        account_requests(&audit::log(cluster), "k6", "c0"),
+        account_requests(&audit::log(cluster), "rbac", "c0"),
         [],
         "a replica without publishers sends no requests"
     );
@@ -96,7 +96,7 @@ fn leader(bench: &Bench<'_>, instance: &str, not: &str) -> Value {
 
 fn wrong(log: &str, rbac: &Rbac, account: &str) -> Vec<String> {
     let mut wrong = Vec::new();
-    let requests = account_requests(log, "k6", account);
+    let requests = account_requests(log, "rbac", account);
     for (what, code) in requests.iter().filter(|(_, code)| matches!(code, 401 | 403)) {
         wrong.push(format!("{account}: {what} was answered with {code}"));
     }
@@ -122,15 +122,15 @@ impl Rbac {
         };
         Self {
             cluster_bindings: read("clusterrolebindings"),
-            bindings: read("namespaces/k6/rolebindings"),
-            roles: read("namespaces/k6/roles"),
+            bindings: read("namespaces/rbac/rolebindings"),
+            roles: read("namespaces/rbac/roles"),
         }
     }
 
     /// Returns all permissions of a service account, from any role.
     fn granted(&self, account: &str) -> Permissions {
         let is_ours = |binding: &&Value| {
-            all(&binding["subjects"]).iter().any(|of| of["name"] == account && of["namespace"] == "k6")
+            all(&binding["subjects"]).iter().any(|of| of["name"] == account && of["namespace"] == "rbac")
         };
         assert!(!self.cluster_bindings.iter().any(|binding| is_ours(&binding)), "{account} has a ClusterRoleBinding");
         let mut granted = Permissions::new();
@@ -164,16 +164,16 @@ fn observation_time() -> Duration {
 }
 
 fn requests(cluster: &Cluster) {
-    let (release, leader) = Release::up(cluster, "k5", &PUBLISHED, 3);
+    let (release, leader) = Release::up(cluster, "requests", &PUBLISHED, 3);
     release.wait_published(&leader);
     let_time_pass("the publishers finish", Duration::from_secs(5));
-    let before = account_requests(&audit::log(cluster), "k5", "k5").len();
+    let before = account_requests(&audit::log(cluster), "requests", "requests").len();
     let_time_pass("a steady state", observation_time());
-    let steady = account_requests(&audit::log(cluster), "k5", "k5").len() - before;
+    let steady = account_requests(&audit::log(cluster), "requests", "requests").len() - before;
     let next = release.hand_over(&leader);
     release.wait_published(&next);
     let_time_pass("the publishers finish", Duration::from_secs(5));
-    let transition = &account_requests(&audit::log(cluster), "k5", "k5")[before + steady..];
+    let transition = &account_requests(&audit::log(cluster), "requests", "requests")[before + steady..];
     let mut counts = BTreeMap::new();
     transition.iter().for_each(|(what, _)| *counts.entry(what.clone()).or_insert(0) += 1);
     let counts: Vec<String> = counts.iter().map(|(what, count)| format!("{count} {what}")).collect();

@@ -65,15 +65,15 @@ fn rendered(cluster: &Cluster, words: &[&str]) -> String {
 }
 
 fn every_object_is_served(cluster: &Cluster) {
-    cluster.namespace("k9");
+    cluster.namespace("chart");
     let mut kinds = BTreeSet::new();
     for version in ["1.29.0", "1.37.0"] {
         for mode in ["readiness", "label", "gate"] {
             for app in [APP, WRAP] {
                 let mode = format!("mode={mode}");
                 let words =
-                    ["r", "-n", "k9", "--kube-version", version, "--set", &mode, "--set", app, "--set", EVERYTHING];
-                let objects = served(cluster, "k9", &rendered(cluster, &words), &[]);
+                    ["r", "-n", "chart", "--kube-version", version, "--set", &mode, "--set", app, "--set", EVERYTHING];
+                let objects = served(cluster, "chart", &rendered(cluster, &words), &[]);
                 let objects = objects.unwrap_or_else(|err| panic!("{words:?}: {err}"));
                 kinds.extend(objects.iter().map(|object| object["kind"].as_str().unwrap_or_default().to_owned()));
             }
@@ -81,16 +81,16 @@ fn every_object_is_served(cluster: &Cluster) {
     }
     let others = "admissionPolicy.enabled=true,proxy.enabled=true,replicasService.type=NodePort,preferZones={a},\
                   ingress.enabled=true,ingress.hosts[0].paths[0].path=/,leadershipFile=/run/leadership/now";
-    let manifest = rendered(cluster, &["r", "-n", "k9", "--set", APP, "--set", EVERYTHING, "--set", others]);
-    assert_no_drift(cluster, &manifest, &served(cluster, "k9", &manifest, &[]).expect("all features are accepted"));
+    let manifest = rendered(cluster, &["r", "-n", "chart", "--set", APP, "--set", EVERYTHING, "--set", others]);
+    assert_no_drift(cluster, &manifest, &served(cluster, "chart", &manifest, &[]).expect("all features are accepted"));
     for kind in ["Deployment", "StatefulSet", "Service", "Role", "NetworkPolicy", "PodDisruptionBudget", "Job"] {
         assert!(kinds.contains(kind), "{kind} is not among {kinds:?}");
     }
     let old = render(cluster, &chart(), &["r", "--kube-version", "1.28.9"]).expect_err("1.28 has no native sidecars");
     assert!(old.contains("kubeVersion"), "{old}");
     let own = package().join("tests/fixtures/own-chart");
-    let manifest = render(cluster, &own, &["own", "-n", "k9"]).expect("a user's chart renders");
-    let objects = served(cluster, "k9", &manifest, &[]).expect("the API server accepts its objects");
+    let manifest = render(cluster, &own, &["own", "-n", "chart"]).expect("a user's chart renders");
+    let objects = served(cluster, "chart", &manifest, &[]).expect("the API server accepts its objects");
     assert_no_drift(cluster, &manifest, &objects);
     let pod = find(&objects, "Deployment");
     assert_eq!(pod["spec"]["template"]["spec"]["initContainers"][0]["restartPolicy"], "Always");
@@ -166,10 +166,11 @@ fn invalid_values_are_rejected(cluster: &Cluster) {
 }
 
 fn values_are_unchanged(cluster: &Cluster) {
-    cluster.namespace("k9-values");
+    cluster.namespace("chart-values");
     let objects = |words: &[&str]| {
-        let words = [words, &["-n", "k9-values"]].concat();
-        served(cluster, "k9-values", &rendered(cluster, &words), &[]).unwrap_or_else(|err| panic!("{words:?}: {err}"))
+        let words = [words, &["-n", "chart-values"]].concat();
+        served(cluster, "chart-values", &rendered(cluster, &words), &[])
+            .unwrap_or_else(|err| panic!("{words:?}: {err}"))
     };
     // Two release names in two namespaces must give four different locks.
     let mut locks = BTreeSet::new();
@@ -299,13 +300,13 @@ fn grace_period_covers_shutdown(cluster: &Cluster) {
 /// Validates the chart's monitoring objects against the Prometheus operator's CRDs.
 fn monitoring_is_served(cluster: &Cluster) {
     let _crds = OperatorCrds::install(cluster);
-    cluster.namespace("k9-monitoring");
+    cluster.namespace("chart-monitoring");
     let mut rules = 0;
     for monitor in ["podMonitor", "serviceMonitor"] {
         let values = format!("monitoring.rules.enabled=true,monitoring.{monitor}.enabled=true");
         let labels =
             format!("monitoring.{monitor}.labels.release=prometheus,monitoring.rules.labels.release=prometheus");
-        let words = ["r", "-n", "k9-monitoring", "--set", APP, "--set", &values, "--set", &labels];
+        let words = ["r", "-n", "chart-monitoring", "--set", APP, "--set", &values, "--set", &labels];
         let manifest = rendered(cluster, &words);
         let objects = strictly(cluster, &manifest).unwrap_or_else(|err| panic!("{monitor}: {err}"));
         assert_no_drift(cluster, &manifest, &objects);
@@ -320,7 +321,7 @@ fn monitoring_is_served(cluster: &Cluster) {
         }
     }
     assert!(rules > 0, "no rules");
-    let shared = render(cluster, &package().join("charts/redleader-monitoring"), &["r", "-n", "k9-monitoring"]);
+    let shared = render(cluster, &package().join("charts/redleader-monitoring"), &["r", "-n", "chart-monitoring"]);
     let shared = shared.expect("the monitoring chart renders");
     assert_no_drift(cluster, &shared, &strictly(cluster, &shared).expect("the API server accepts its objects"));
     figure(
@@ -331,7 +332,7 @@ fn monitoring_is_served(cluster: &Cluster) {
 
 /// Runs a dry run with strict field validation.
 fn strictly(cluster: &Cluster, manifest: &str) -> Result<Vec<Value>, String> {
-    served(cluster, "k9-monitoring", manifest, &["--validate=strict"])
+    served(cluster, "chart-monitoring", manifest, &["--validate=strict"])
 }
 
 /// Returns the object of this kind.

@@ -18,7 +18,7 @@ use crate::readiness_examples::Examples;
 use crate::release::{LONG, Release};
 use crate::released::tag;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, stays_true};
+use test_support::wait::{boot_ms, eventually, stays_true, wait_until};
 use test_support::{Released, Scale, scale};
 
 pub const CASES: &[Case] = &[
@@ -83,7 +83,7 @@ fn require_tools() {
 
 /// Installs the current defaults, and checks that the Deployment is complete before, during and after a handover.
 fn complete(cluster: &Cluster) -> Release<'_> {
-    let mut release = Release::new(cluster, "f1-defaults", &VALUES);
+    let mut release = Release::new(cluster, "alerts-defaults", &VALUES);
     release.install();
     let leader = release.settle(3);
     waits_return(&mut release);
@@ -98,7 +98,7 @@ fn complete(cluster: &Cluster) -> Release<'_> {
 /// Installs the defaults of 0.2.0, and waits until the Deployment exceeds its progress deadline.
 fn stuck<'a>(cluster: &'a Cluster, old: &Path) -> Release<'a> {
     let tag = tag(&Released::oldest().image());
-    let release = Release::new(cluster, "f1-first", &[&VALUES[..], &[&tag]].concat());
+    let release = Release::new(cluster, "alerts-first", &[&VALUES[..], &[&tag]].concat());
     must_succeed("helm install", release.put("install", old, &[]));
     let leader = release.settle(3);
     let deadline = short_deadline(&release);
@@ -162,8 +162,8 @@ fn only_the_leader_is_ready(cluster: &Cluster) {
         let up = |mode| {
             scope.spawn(move || {
                 let values = [&format!("mode={mode}"), "app.port=8080", "nodes.count=1"];
-                let (release, leader) = Release::up(cluster, &format!("f1-{mode}"), &values, 3);
-                eventually("the leader alone is Ready", LONG, || (release.ready() == [leader.clone()]).then_some(()));
+                let (release, leader) = Release::up(cluster, &format!("alerts-{mode}"), &values, 3);
+                wait_until("the leader alone is Ready", LONG, || release.ready() == [leader.clone()]);
                 release
             })
         };
@@ -176,7 +176,7 @@ fn only_the_leader_is_ready(cluster: &Cluster) {
         assert_eq!(names(&fired), BTreeSet::from([FIRED[0], FIRED[2]]), "of {}: {fired:#?}", release.name);
         for alert in &fired {
             assert_eq!(examples.receiver(&release, &alert.labels), "nobody", "{alert:?}");
-            let other: Vec<_> = alert.labels.iter().map(|label| label.replace("f1-", "another-")).collect();
+            let other: Vec<_> = alert.labels.iter().map(|label| label.replace("alerts-", "another-")).collect();
             assert_eq!(examples.receiver(&release, &other), "team", "of another release: {alert:?}");
         }
         let deployment = deployment(&release).expect("the release is installed");

@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, NODE, seconds_since};
 use crate::pod::{name, process, report, wait_for_process};
 use crate::release::{LONG, Release};
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, stays_true};
+use test_support::wait::{boot_ms, eventually, stays_true, wait_until};
 
 pub const CASES: &[Case] = &[Case::new(
     "api-proxy-settings",
@@ -46,7 +46,7 @@ fn proxied(cluster: &Cluster) {
         cluster.apply(&SECRET.replace("NAMESPACE", namespace));
     }
     nodes.install();
-    eventually("the nodes are Ready", LONG, || (nodes.nodes_ready() == 3).then_some(()));
+    wait_until("the nodes are Ready", LONG, || nodes.nodes_ready() == 3);
     release.install();
     proxy_starts_late(&release);
     proxy_exits_first(&release);
@@ -87,9 +87,9 @@ fn proxy_starts_late(release: &Release<'_>) {
     });
     assert!(!pods.iter().any(is_open), "a proxy opened its ports too early");
     let answered = boot_ms();
-    eventually("a proxy is open", LONG, || {
+    wait_until("a proxy is open", LONG, || {
         assert!(release.leader().is_none(), "nobody can lead yet");
-        release.pods().iter().any(is_open).then_some(())
+        release.pods().iter().any(is_open)
     });
     let opened = boot_ms();
     let alone = seconds_since(answered);
@@ -111,15 +111,15 @@ fn proxy_exits_first(release: &Release<'_>) {
     let deleted = boot_ms();
     let alive = std::path::PathBuf::from(format!("/proc/{pid}"));
     let proxies = || process(&leader, "socat").is_some();
-    eventually("the proxy is gone", LONG, || {
+    wait_until("the proxy is gone", LONG, || {
         // Check this first, because the process may exit between the two checks.
         let is_alive = alive.exists();
         let has_proxy = proxies();
         assert!(is_alive || !has_proxy, "the sidecar exited before the proxy");
-        (!has_proxy).then_some(())
+        !has_proxy
     });
     let alone = boot_ms();
-    eventually("redleader is gone", LONG, || (!alive.exists()).then_some(()));
+    wait_until("redleader is gone", LONG, || !alive.exists());
     let (took, after) = (seconds_since(deleted), seconds_since(alone));
     figure(
         "exit behind a proxy",

@@ -8,7 +8,7 @@ use crate::cluster::{Cluster, seconds_since};
 use crate::pod::{process, redleader, report, role, signal};
 use crate::release::{LONG, PUBLISHED, Release};
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, eventually, wait_until};
 
 pub const CASES: &[Case] = &[Case::new(
     "outage-stuck-pods",
@@ -22,14 +22,15 @@ const TTL: f64 = 8.0;
 const RETRY: f64 = TTL / 4.0 + 0.5;
 
 fn stuck_pods(cluster: &Cluster) {
-    let release = Release::new(cluster, "k3-stuck", &[&PUBLISHED[..], &["ttl=8s", "nodeTimeout=600ms"]].concat());
+    let release =
+        Release::new(cluster, "api-outage-stuck", &[&PUBLISHED[..], &["ttl=8s", "nodeTimeout=600ms"]].concat());
     release.install();
     for (what, stop_pod) in [("Terminating", terminate as StopPod), ("Failed", fail as StopPod)] {
         let dead = kill_leader(&release, what, stop_pod);
         let path = release.pod_path(&dead);
         cluster.patch(&path, &json!({"metadata": {"finalizers": null}}));
         release.cluster.kubectl(&["delete", "pod", "-n", &release.name, &dead, "--ignore-not-found"]);
-        eventually("the pod is gone", LONG, || release.cluster.get(&path).is_none().then_some(()));
+        wait_until("the pod is gone", LONG, || release.cluster.get(&path).is_none());
     }
     release.uninstall();
 }
@@ -49,7 +50,7 @@ fn fail(release: &Release<'_>, path: &str) {
 fn kill_leader(release: &Release<'_>, what: &str, stop_pod: StopPod) -> String {
     let dead = release.settle(3);
     release.wait_published(&dead);
-    eventually("the leader is an endpoint", LONG, || is_endpoint(release, &dead).then_some(()));
+    wait_until("the leader is an endpoint", LONG, || is_endpoint(release, &dead));
     let path = release.pod_path(&dead);
     release.cluster.patch(&path, &json!({"metadata": {"finalizers": ["example.com/stays"]}}));
     let pid = redleader(&dead);
@@ -59,7 +60,7 @@ fn kill_leader(release: &Release<'_>, what: &str, stop_pod: StopPod) -> String {
     // A paused process sends no extends, so the other replicas see it as dead from here on.
     let killed = boot_ms();
     stop_pod(release, &path);
-    eventually("the kubelet ends the pod", LONG, || process(&dead, "web").is_none().then_some(()));
+    wait_until("the kubelet ends the pod", LONG, || process(&dead, "web").is_none());
     signal(pid, Signal::KILL);
     let has_role = |wanted: &str| role(&release.cluster.get(&path).expect("the pod still exists")) == Some(wanted);
     let mut unrouted = false;
@@ -77,9 +78,9 @@ fn kill_leader(release: &Release<'_>, what: &str, stop_pod: StopPod) -> String {
         sample(has_role("standby").then(String::new)).map(|_| ())
     });
     let cleared = seconds_since(killed);
-    eventually("the new leader is an endpoint", LONG, || {
+    wait_until("the new leader is an endpoint", LONG, || {
         assert!(!is_endpoint(release, &dead), "the dead leader is still an endpoint");
-        is_endpoint(release, &next).then_some(())
+        is_endpoint(release, &next)
     });
     let gone = gone.expect("the dead leader leaves the Service");
     let text =

@@ -114,7 +114,7 @@ impl<'a> Shell<'a> {
             let script = self.script(&format!("exec {}", line.strip_suffix(" &").expect("a background command")));
             let job = Process::start(line, sh(self.release.cluster, package(), &script));
             let is_forwarding = || job.stdout().iter().any(|line| line.text.starts_with("Forwarding from"));
-            eventually("the port is forwarded", LONG, || is_forwarding().then_some(()));
+            wait_until("the port is forwarded", LONG, is_forwarding);
             self.jobs.push(job);
         }
     }
@@ -141,9 +141,9 @@ impl<'a> Shell<'a> {
 
     /// Waits until the rollout has ended, every sidecar answers, and the leader is the only Ready pod.
     fn wait_until_only_the_leader_is_ready(&self) {
-        eventually("only the leader is Ready", LONG, || {
+        wait_until("only the leader is Ready", LONG, || {
             let leader = self.release.settle(3);
-            (self.release.all_pods().len() == 3 && self.release.ready() == [leader]).then_some(())
+            self.release.all_pods().len() == 3 && self.release.ready() == [leader]
         });
         self.release.wait_serving(&self.release.service_named("my-app-redleader"));
     }

@@ -13,7 +13,7 @@ use crate::pod::{leading, leads, name, ready, redleader, report};
 use crate::release::{LONG, ONE_NODE, Release};
 use test_support::assert_safe;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -35,19 +35,19 @@ fn list_of_nodes(cluster: &Cluster) {
 
 /// Changes the number of bundled Redis nodes, with and without running replicas.
 fn bundled_nodes(cluster: &Cluster) {
-    let (mut release, leader) = Release::up(cluster, "k9-list", &["mode=label", "app.port=8080", "ttl=4s"], 3);
+    let (mut release, leader) = Release::up(cluster, "chart-list", &["mode=label", "app.port=8080", "ttl=4s"], 3);
     let token = release.leader_json(&leader).expect("the leader reports its state")["token"].clone();
     let (password_before, nodes) = (release.password(), nodes_of(&release));
     assert_eq!(password_before.len(), 32, "password length");
     rejected(
         &mut release,
         &["nodes.count=5"],
-        &["changes by 2 (+k9-list-node-3:6379/0 +k9-list-node-4:6379/0)", STEPS],
+        &["changes by 2 (+chart-list-node-3:6379/0 +chart-list-node-4:6379/0)", STEPS],
     );
     rejected(
         &mut release,
         &["nodes.count=1"],
-        &["changes by 2 (-k9-list-node-1:6379/0 -k9-list-node-2:6379/0)", STEPS],
+        &["changes by 2 (-chart-list-node-1:6379/0 -chart-list-node-2:6379/0)", STEPS],
     );
     let stopped = ["nodes.count=5", "allReplicasStopped=true"];
     rejected(
@@ -84,14 +84,14 @@ fn bundled_nodes(cluster: &Cluster) {
     // lead.
     finalizers(&release, &next, json!(["example.com/ends"]));
     release.scale(0);
-    eventually("only the terminating pod is left", LONG, || (release.pods_of("replica").len() == 1).then_some(()));
+    wait_until("only the terminating pod is left", LONG, || release.pods_of("replica").len() == 1);
     rejected(
         &mut release,
         &["nodes.count=2", "allReplicasStopped=true"],
         &["changes by 2", "and 1 more that are ending"],
     );
     finalizers(&release, &next, Value::Null);
-    eventually("all replicas are gone", LONG, || release.pods_of("replica").is_empty().then_some(()));
+    wait_until("all replicas are gone", LONG, || release.pods_of("replica").is_empty());
     let_time_pass("one quarantine: ttl x 1.1", Duration::from_millis(4400));
     accepted(&mut release, &["nodes.count=2", "allReplicasStopped=true"]);
     let third = release.settle(3);
@@ -111,7 +111,7 @@ const ROLLOUT_IN_PROGRESS: &str = "a rollout is not over";
 
 /// Changes a list of external Redis nodes in every possible way.
 fn external_nodes(cluster: &Cluster) {
-    let mut release = Release::new(cluster, "k9-given", &OFFLINE_REPLICA);
+    let mut release = Release::new(cluster, "chart-given", &OFFLINE_REPLICA);
     release.install();
     rejected(&mut release, &["redis.addresses={a,b,c,d,e}"], &["changes by 2 (+d:6379/0 +e:6379/0)", STEPS]);
     rejected(&mut release, &["redis.addresses={a}"], &["changes by 2 (-b:6379/0 -c:6379/0)", STEPS]);
@@ -121,7 +121,7 @@ fn external_nodes(cluster: &Cluster) {
     accepted(&mut release, &["redis.addresses={redis://C:6379/0,b:6379,a}"]);
     release.rolled_out();
     // While the rollout is paused, pods with the previous list are still running.
-    release.cluster.kubectl(&["rollout", "pause", "-n", "k9-given", "deployment/k9-given"]);
+    release.cluster.kubectl(&["rollout", "pause", "-n", "chart-given", "deployment/chart-given"]);
     accepted(&mut release, &["redis.addresses={a,b,c,d}"]);
     rejected(
         &mut release,
@@ -130,7 +130,7 @@ fn external_nodes(cluster: &Cluster) {
     );
     accepted(&mut release, &["redis.addresses={a,b,c}"]);
     rejected(&mut release, &["redis.addresses={a,b}"], &["changes by 2 (-c:6379/0 -d:6379/0)", ROLLOUT_IN_PROGRESS]);
-    release.cluster.kubectl(&["rollout", "resume", "-n", "k9-given", "deployment/k9-given"]);
+    release.cluster.kubectl(&["rollout", "resume", "-n", "chart-given", "deployment/chart-given"]);
     release.rolled_out();
     accepted(&mut release, &["redis.addresses={a,b}"]);
     release.rolled_out();
@@ -153,13 +153,13 @@ fn accepted(release: &mut Release<'_>, values: &[&str]) {
 /// Asserts that the leader keeps one fencing token until its pod is deleted. Returns that time in seconds.
 fn leads_until_deleted(release: &Release<'_>, leader: &str, token: &Value) -> f64 {
     let began = boot_ms();
-    eventually("the rollout reaches the leader", LONG, || {
+    wait_until("the rollout reaches the leader", LONG, || {
         let report = release.leader_json(leader);
         let leads = report.as_ref().is_some_and(|report| leads(report) && report["token"] == *token);
         // Check this afterwards, because the pod may be deleted between the two checks.
         let ends = release.pod(leader).is_none_or(|pod| !pod["metadata"]["deletionTimestamp"].is_null());
         assert!(leads || ends, "leadership ended before the pod was deleted: {report:?}");
-        ends.then_some(())
+        ends
     });
     seconds_since(began)
 }
@@ -184,20 +184,20 @@ const RECREATE: &str = "strategy.type=Recreate";
 
 /// The configurations in docs/guides/modes.md.
 const SETUPS: [Setup; 8] = [
-    Setup { name: "k9-readiness", values: &["app.port=8080", "mode=readiness"], ends: false, legacy_ends: true },
-    Setup { name: "k9-gated", values: &["app.port=8080", "mode=gate"], ends: false, legacy_ends: true },
+    Setup { name: "chart-readiness", values: &["app.port=8080", "mode=readiness"], ends: false, legacy_ends: true },
+    Setup { name: "chart-gated", values: &["app.port=8080", "mode=gate"], ends: false, legacy_ends: true },
     Setup {
-        name: "k9-readiness-r",
+        name: "chart-readiness-r",
         values: &["app.port=8080", "mode=readiness", RECREATE],
         ends: false,
         legacy_ends: false,
     },
-    Setup { name: "k9-gated-r", values: &["app.port=8080", "mode=gate", RECREATE], ends: false, legacy_ends: false },
-    Setup { name: "k9-label", values: &["app.port=8080"], ends: true, legacy_ends: true },
-    Setup { name: "k9-label-r", values: &["app.port=8080", "mode=label", RECREATE], ends: true, legacy_ends: true },
-    Setup { name: "k9-wrap", values: &["wrap.enabled=true", "app.command={/web}"], ends: true, legacy_ends: true },
+    Setup { name: "chart-gated-r", values: &["app.port=8080", "mode=gate", RECREATE], ends: false, legacy_ends: false },
+    Setup { name: "chart-label", values: &["app.port=8080"], ends: true, legacy_ends: true },
+    Setup { name: "chart-label-r", values: &["app.port=8080", "mode=label", RECREATE], ends: true, legacy_ends: true },
+    Setup { name: "chart-wrap", values: &["wrap.enabled=true", "app.command={/web}"], ends: true, legacy_ends: true },
     Setup {
-        name: "k9-wrap-port",
+        name: "chart-wrap-port",
         values: &["wrap.enabled=true", "app.command={/web}", "app.port=8080", "mode=readiness"],
         ends: false,
         legacy_ends: true,
@@ -206,7 +206,7 @@ const SETUPS: [Setup; 8] = [
 
 fn waits(cluster: &Cluster) {
     // One configuration for each outcome of the two waits.
-    let in_ci = ["k9-readiness", "k9-gated-r", "k9-label"];
+    let in_ci = ["chart-readiness", "chart-gated-r", "chart-label"];
     let setups = sample("chart-wait in five more configurations", &SETUPS, |setup| in_ci.contains(&setup.name));
     thread::scope(|scope| {
         for &setup in &setups {
@@ -302,7 +302,7 @@ fn numbers(cluster: &Cluster) {
     on_every_node(cluster, &["tag", "--force", IMAGE, &tagged]);
     let values = json!({"image": {"tag": TAG}, "maxFailedExtends": 8_388_608, "ttl": "1500000ms",
         "terminationGracePeriodSeconds": 1_000_000});
-    let file = cluster.root().join("k9-numbers.yaml");
+    let file = cluster.root().join("chart-numbers.yaml");
     std::fs::write(
         &file,
         format!(
@@ -313,9 +313,11 @@ fn numbers(cluster: &Cluster) {
     let set = format!("image.tag={TAG},maxFailedExtends=8388608,ttl=1500000ms,terminationGracePeriodSeconds=1000000");
     let (json, file) = (values.to_string(), file.to_string_lossy());
     thread::scope(|scope| {
-        for (name, flags) in
-            [("k9-set", ["--set", &set]), ("k9-set-json", ["--set-json", &json]), ("k9-file", ["--values", &file])]
-        {
+        for (name, flags) in [
+            ("chart-set", ["--set", &set]),
+            ("chart-set-json", ["--set-json", &json]),
+            ("chart-file", ["--values", &file]),
+        ] {
             scope.spawn(move || starts_with_numbers(cluster, name, &flags));
         }
     });

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use test_support::{ReplicaOptions, SOON, Servers, TempDir, boot_ms, eventually, figure, repository, scale};
+use test_support::{ReplicaOptions, SOON, Servers, TempDir, boot_ms, figure, repository, scale, wait_until};
 
 use super::{DEFAULT_TIMERS, FROM_PARENT, SIGNALLING_THE_REST, printed, store, wait_printed, words};
 use crate::callers::at_fixed_rate;
@@ -107,7 +107,7 @@ fn loses_no_write(name: &str, launcher: Launcher, start: Start) {
         callers.first_success_after(boot_ms());
         // On a slow host, a request could otherwise be held through several handovers, and reach the hold limit.
         let holds_none = |pod: &Pod| pod.sidecar.metric("proxy_held_requests", &[]) < 1.0;
-        eventually("the held requests are served", SOON, || pods.iter().all(holds_none).then_some(()));
+        wait_until("the held requests are served", SOON, || pods.iter().all(holds_none));
         leader.command(&["drain", "--undo"]);
     }
     let calls = callers.finish_without_failure();
@@ -141,7 +141,7 @@ fn loses_no_job(start: Start) {
     let length = |list| usize::try_from(broker.cli(&["LLEN", list]).int().unwrap()).unwrap();
     for round in 0..handovers() {
         let ((leader, _, count), jobs) = (roles(&pods, round), (round + 1) * JOBS);
-        eventually("the worker runs its jobs", SOON * 3, || (length("started") == jobs).then_some(()));
+        wait_until("the worker runs its jobs", SOON * 3, || length("started") == jobs);
         leader.resign();
         // Celery prints this line for each SIGTERM.
         wait_printed(&leader.sidecar, "worker: Warm shutdown", count);

@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
-use test_support::{Port, Replica, ReplicaOptions, SOON, Servers, TempDir, boot_ms, eventually, figure, run};
+use test_support::{
+    Port, Replica, ReplicaOptions, SOON, Servers, TempDir, boot_ms, eventually, figure, run, wait_until,
+};
 
 use super::{FROM_OTHER, FROM_PARENT, SIGNALLING_THE_REST, printed, store, wait_printed};
 use crate::nodes::{lock, start_nodes};
@@ -208,7 +210,7 @@ fn mariadbd_safe_stops_cleanly_without_delay() {
     let script = installed("mariadbd-safe/mariadbd-safe");
     let replica = replica.child([script.to_str().unwrap()]).child(options.split(' ')).start();
     let log = || std::fs::read_to_string(directory.join("server.log")).unwrap_or_default();
-    eventually("MariaDB is ready", SOON * 3, || log().contains("ready for connections").then_some(()));
+    wait_until("MariaDB is ready", SOON * 3, || log().contains("ready for connections"));
     let began = boot_ms();
     replica.term();
     let signalled = eventually("MariaDB shuts down", SOON, || log().contains("Normal shutdown").then(boot_ms));

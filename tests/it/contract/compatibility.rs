@@ -8,11 +8,11 @@ use std::process::Command;
 use redleader_core::name::Owner;
 use serde_json::Value as Json;
 
-use crate::contract::interfaces::{ask, commands, documented_codes, flags, sample};
+use crate::contract::interfaces::{commands, documented_codes, flags, sample};
 use crate::contract::version_skew::last_release;
 use test_support::{
     Certificates, Checker, Data, Flavour, LogLine, Port, Released, Replica, ReplicaOptions, SOON, Server,
-    ServerOptions, Servers, TempDir, assert_safe, binary, eventually, figure, run,
+    ServerOptions, Servers, TempDir, assert_safe, binary, eventually, figure, redleader_at, run, wait_until,
 };
 
 const PASSWORD: &str = "S3cr3t";
@@ -51,7 +51,7 @@ fn accepts_flags(binary: &Path, command: &str, flags: &[&str]) -> bool {
     let words = flags.iter().map(|flag| if switches.contains(flag) { (*flag).to_owned() } else { format!("{flag}=1") });
     let words: Vec<String> = words.collect();
     let words = words.iter().map(String::as_str);
-    ask(binary, &[command].into_iter().chain(words).chain(["--help"]).collect::<Vec<_>>()).code == 0
+    redleader_at(binary, &[command].into_iter().chain(words).chain(["--help"]).collect::<Vec<_>>(), &[]).code == 0
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn every_exit_code_means_the_same() {
             &["completions", "bash"],
             &["completions", "man"],
         ];
-        asked.iter().map(|words| ask(binary, words).code).collect()
+        asked.iter().map(|words| redleader_at(binary, words, &[]).code).collect()
     };
     let low_fd_limit_code = |binary: &Path| {
         let mut command = Command::new("sh");
@@ -181,9 +181,7 @@ fn stop_target_and_app_detect_have_the_same_effect() {
         assert_eq!(job.process().stdout().pop().unwrap().text, "finished", "{}", binary.display());
 
         let sidecar = options.args([app_detect, &server.port().to_string()]).start();
-        eventually("the open port is detected", SOON, || {
-            (sidecar.optional_metric("app_healthy", &[]) == Some(1.0)).then_some(())
-        });
+        wait_until("the open port is detected", SOON, || sidecar.optional_metric("app_healthy", &[]) == Some(1.0));
     }
 }
 
@@ -274,12 +272,10 @@ fn each_build_reads_a_holder_with_a_peer_address() {
         let standby = options("standby", reader).start();
         // A release without the proxy takes this value for that of another program, and still waits for it.
         let knows_format = flags(reader, "run").contains_key(proxy);
-        eventually("the standby sees the holder", SOON, || {
+        wait_until("the standby sees the holder", SOON, || {
             let report = standby.leader_json();
             let is_exact = report["holder"] == "holder" && report["holderKind"] == "redleader";
-            let is_seen =
-                if knows_format { is_exact && report["token"] == token } else { report["holderKind"] == "foreign" };
-            is_seen.then_some(())
+            if knows_format { is_exact && report["token"] == token } else { report["holderKind"] == "foreign" }
         });
         holder.term();
         assert_eq!(holder.wait_exit(SOON), 0);
@@ -356,7 +352,7 @@ impl Pair {
     }
 
     fn wait_for_nobody(&self) {
-        eventually("nobody leads", SOON, || (!self.all().into_iter().any(Replica::leads)).then_some(()));
+        wait_until("nobody leads", SOON, || !self.all().into_iter().any(Replica::leads));
     }
 
     /// Returns the election's log events and all other documented ones, each with its fields.
@@ -501,8 +497,8 @@ fn trigger_events(both: &Binaries, servers: &mut [Server], pairs: &[Pair]) {
     servers[0].start_again(Data::Lost);
     let wait_logged = |message: &str| {
         for pair in pairs {
-            let logged = || pair.all().iter().any(|replica| !replica.logged(message).is_empty()).then_some(());
-            eventually(message, SOON, logged);
+            let logged = || pair.all().iter().any(|replica| !replica.logged(message).is_empty());
+            wait_until(message, SOON, logged);
         }
     };
     wait_logged("node answers");
@@ -513,7 +509,7 @@ fn trigger_events(both: &Binaries, servers: &mut [Server], pairs: &[Pair]) {
     for pair in pairs {
         let (leader, standby) = (pair.leader(), pair.standby());
         let before = standby.logged("elected").len();
-        let asked = ask(&both.last, &["resign", "--for", "1s", "--control", &leader.control()]);
+        let asked = redleader_at(&both.last, &["resign", "--for", "1s", "--control", &leader.control()], &[]);
         assert_eq!(asked.code, 0, "{asked:?}");
         standby.wait_elected(before + 1, SOON);
     }
@@ -580,9 +576,9 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
         }
     }
     let routes = routes(&both.last);
-    eventually("the responses match the last release", SOON, || {
+    wait_until("the responses match the last release", SOON, || {
         let [last, this] = [&pairs[0], &pairs[1]].map(|pair| Responses::of(pair, &routes));
-        this.is_superset_of(&last).then_some(())
+        this.is_superset_of(&last)
     });
 
     trigger_events(&both, &mut servers, &pairs);
@@ -631,7 +627,7 @@ fn each_build_reads_the_redis_state_of_the_other() {
     let status = |binary: &Path, lock: &str| -> Json {
         let urls = servers.urls().join(",");
         let words = ["status", "--lock", lock, "--redis", &urls, "--control", "off", "--output", "json"];
-        serde_json::from_str(&ask(binary, &[&words[..], &timers].concat()).stdout).unwrap()
+        serde_json::from_str(&redleader_at(binary, &[&words[..], &timers].concat(), &[]).stdout).unwrap()
     };
     let directions = [("last", &both.last, &both.this), ("this", &both.this, &both.last)];
     let cases: Vec<(String, &str, &PathBuf, Replica)> = directions
@@ -650,18 +646,18 @@ fn each_build_reads_the_redis_state_of_the_other() {
             assert_eq!(first.wait_exit(SOON), 0);
         }
         let holder = if *case == "released" { Json::Null } else { "first".into() };
-        eventually("both binaries report the holder in the same fields", SOON, || {
+        wait_until("both binaries report the holder in the same fields", SOON, || {
             let reports = both.each(|_, binary| status(binary, lock));
             let differences = changed(&status_types(&reports[0]), &status_types(&reports[1]));
             println!("{lock}: {differences:?} between {} and {}", reports[0], reports[1]);
-            (reports.iter().all(|json| json["holder"] == holder) && differences.is_empty()).then_some(())
+            reports.iter().all(|json| json["holder"] == holder) && differences.is_empty()
         });
         let second = start(lock, "second", to);
         let mut free = 0;
         match *case {
             "held" => {
                 let knows = || second.leader_json()["token"] == token;
-                eventually("the standby sees the leader's token", SOON, || knows().then_some(()));
+                wait_until("the standby sees the leader's token", SOON, knows);
                 first.kill9();
                 free = servers.free_between(lock).0 / 1000;
                 let is_old = |owner: &&String| owner.starts_with("first:");

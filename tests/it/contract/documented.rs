@@ -12,7 +12,7 @@ use crate::wrapper::environments::{Job, Nodes, PASSWORD, SystemdHost, block};
 use test_support::witness::{Witness, children, exists, signal};
 use test_support::{
     LONG, Port, Process, ReplicaOptions, Servers, TempDir, binary, boot_ms, eventually, figure, let_time_pass, scale,
-    setting, stays_true,
+    setting, stays_true, wait_until,
 };
 
 const PROGRAM: &str = "docs/guides/process-wrapper.md";
@@ -57,8 +57,8 @@ fn the_documented_systemd_unit_outlasts_a_failing_job_as_root() {
     let hosts = ["f1", "f2"].map(|name| SystemdHost::boot(name, &unit, &job));
     job.works(0);
     let restarts = hosts.each_ref().map(|host| host.property("NRestarts").parse::<usize>().unwrap());
-    eventually("the other one is a standby", LONG, || {
-        hosts.iter().all(|host| host.property("ActiveState") == "active").then_some(())
+    wait_until("the other one is a standby", LONG, || {
+        hosts.iter().all(|host| host.property("ActiveState") == "active")
     });
     assert!(restarts.iter().all(|count| *count > 5), "the job failed on both, more often than the limit: {restarts:?}");
     figure("a failing job under systemd", &format!("works after {restarts:?} restarts"));
@@ -182,7 +182,7 @@ fn hooks_start_and_stop_what_systemd_runs_as_root() {
     let (nodes, job) = (Nodes::start(None), Job::new());
     let unit = "[Service]\nExecStart=/usr/local/bin/my-job --verbose\n";
     let host = SystemdHost::boot("d1", unit, &job);
-    eventually("the host has started the unit", LONG, || (job.count() > 0).then_some(()));
+    wait_until("the host has started the unit", LONG, || job.count() > 0);
     host.systemctl(&["stop", "my-job"]);
     let shell = |script: &str| {
         let mut command = host.command("sh");
@@ -192,7 +192,7 @@ fn hooks_start_and_stop_what_systemd_runs_as_root() {
     let state = || host.property("ActiveState");
     let stopped = job.count();
     let run = shell(&example(PROGRAM, "Services managed by Docker or systemd"));
-    eventually("it works while the replica leads", LONG, || (job.count() > stopped).then_some(()));
+    wait_until("it works while the replica leads", LONG, || job.count() > stopped);
     assert_eq!(state(), "active");
     // The first process only enters the host's namespaces.
     let (replica, _) = children(run.pid()).remove(0);
@@ -214,11 +214,11 @@ fn shutdown_works_as_documented() {
     let stubborn = "trap 'echo asked' TERM; echo ready; while :; do sleep 0.05; done";
     let replica = options.clone().child(["sh", "-c", stubborn]).start();
     let said = |word: &str| replica.process().stdout().iter().filter(|line| line.text == word).count();
-    eventually("the program runs", LONG, || (said("ready") == 1).then_some(()));
+    wait_until("the program runs", LONG, || said("ready") == 1);
 
     replica.term();
     let asked = boot_ms();
-    eventually("the program is asked to stop", LONG, || (said("asked") == 1).then_some(()));
+    wait_until("the program is asked to stop", LONG, || said("asked") == 1);
     replica.term();
     replica.process().signal(Signal::INT);
     assert_eq!(replica.wait_exit(LONG), 0);
@@ -226,7 +226,7 @@ fn shutdown_works_as_documented() {
 
     let replica =
         options.clone().child(["sh", "-c", "trap 'exit 3' TERM; echo ready; while :; do sleep 0.05; done"]).start();
-    eventually("the program runs", LONG, || (!replica.process().stdout().is_empty()).then_some(()));
+    wait_until("the program runs", LONG, || !replica.process().stdout().is_empty());
     replica.term();
     assert_eq!(replica.wait_exit(LONG), 0);
     assert_eq!(replica.logged("program ended")[0].number("code"), Some(3));
@@ -237,7 +237,7 @@ fn shutdown_works_as_documented() {
     let pid = witness.wait_written(0, LONG).pid;
     replica.term();
     replica.kill9();
-    eventually("the program is dead", LONG, || (!exists(pid)).then_some(()));
+    wait_until("the program is dead", LONG, || !exists(pid));
 }
 
 #[test]
@@ -260,7 +260,7 @@ fn lost_keys_have_the_documented_effect() {
     let replica = ReplicaOptions::new("lost-keys", "a", &nodes.urls()).args(settings).start();
     replica.wait_elected(1, LONG);
     // A node whose quarantine ends after the election gets the key with a later extend.
-    eventually("every node has the key", LONG, || nodes.values("lost-keys").iter().all(Option::is_some).then_some(()));
+    wait_until("every node has the key", LONG, || nodes.values("lost-keys").iter().all(Option::is_some));
     nodes.iter().for_each(|node| drop(node.cli(&["DEL", "lost-keys"])));
     replica.wait_for_message("refilled on a node", 3, LONG);
     stays_true("it leads for another ttl", Duration::from_secs(1), || replica.leads());

@@ -8,21 +8,10 @@ use std::process::Command;
 
 use crate::contract::version_skew::last_release;
 use test_support::markdown::table;
-use test_support::{BRIEF, Output, Replica, ReplicaOptions, Servers, binary, eventually, figure, run};
-
-fn redleader(words: &[&str]) -> Output {
-    ask(&binary(), words)
-}
-
-/// Runs `binary` with these arguments.
-pub fn ask(binary: &Path, words: &[&str]) -> Output {
-    let mut command = Command::new(binary);
-    command.args(words);
-    run("redleader", command, BRIEF)
-}
+use test_support::{BRIEF, Replica, ReplicaOptions, Servers, binary, figure, redleader, redleader_at, run, wait_until};
 
 pub fn help(binary: &Path, words: &[&str]) -> String {
-    let output = ask(binary, &[words, &["--help"]].concat());
+    let output = redleader_at(binary, &[words, &["--help"]].concat(), &[]);
     assert_eq!(output.code, 0, "{output:?}");
     output.stdout
 }
@@ -81,7 +70,7 @@ fn subcommands_match_the_contract() {
     let names = "run status replicas doctor wait label-leader resign drain release-lock fence inject demo install \
                  completions";
     assert_eq!(commands(&binary()), set(names.split(' ')));
-    assert_eq!(redleader(&["--version"]).stdout, format!("redleader {}\n", env!("CARGO_PKG_VERSION")));
+    assert_eq!(redleader(&["--version"], &[]).stdout, format!("redleader {}\n", env!("CARGO_PKG_VERSION")));
 }
 
 /// Returns the flags of `run` that the help of another subcommand lists. No reference page has this in a table.
@@ -224,7 +213,7 @@ fn a_replica_with_three_nodes_has_at_most_400_series() {
     let replica = start("job", &binary(), &servers);
     let extends = |count: f64| {
         let extended = || replica.metric("extend_attempts_total", &[("outcome", "ok")]) >= count;
-        eventually("it extends", BRIEF, || extended().then_some(()));
+        wait_until("it extends", BRIEF, extended);
     };
     replica.wait_elected(1, BRIEF);
     extends(3.0);
@@ -328,19 +317,10 @@ fn json_fields_match_the_contract() {
     assert_eq!(report["bootId"].as_str(), Some(boot.trim()));
     let urls = servers.urls().join(",");
     let control = replica.control();
-    let status = redleader(&[
-        "status",
-        "--lock",
-        "job",
-        "--redis",
-        &urls,
-        "--ttl",
-        "1s",
-        "--output",
-        "json",
-        "--control",
-        &control,
-    ]);
+    let status = redleader(
+        &["status", "--lock", "job", "--redis", &urls, "--ttl", "1s", "--output", "json", "--control", &control],
+        &[],
+    );
     let status: serde_json::Value = serde_json::from_str(&status.stdout).unwrap();
     assert_eq!(fields(&status), set(STATUS.split_whitespace()));
     check(&status["replica"]);

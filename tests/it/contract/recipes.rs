@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use super::documented::{example, search_path};
 use crate::kubernetes::chart_hooks::{add_deployment, controlled_by};
 use crate::wrapper::environments::{Job, Nodes, PASSWORD, SystemdHost, block};
-use test_support::{FakeKubernetes, LONG, Process, Servers, eventually, pod_path, run};
+use test_support::{FakeKubernetes, LONG, Process, Servers, pod_path, run, wait_until};
 
 const HOSTS: &str = "docs/guides/systemd-and-cron.md";
 const GITOPS_GUIDE: &str = "docs/guides/gitops.md";
@@ -46,9 +46,9 @@ fn each_job_of_the_documented_crontab_runs_on_one_of_three_hosts() {
     let jobs: Vec<Process> = ["a", "b", "c"].into_iter().flat_map(|host| start_jobs(host, &crontab)).collect();
 
     let exit_codes = || jobs.iter().filter_map(Process::ended).map(|(status, _)| status.code()).collect::<Vec<_>>();
-    eventually("two hosts skip each job", LONG, || (exit_codes() == [Some(0); 4]).then_some(()));
+    wait_until("two hosts skip each job", LONG, || exit_codes() == [Some(0); 4]);
     let ran = || std::fs::read_to_string(&runs).unwrap().lines().map(str::to_owned).collect::<Vec<_>>();
-    eventually("both jobs have run", LONG, || (ran().len() >= 2).then_some(()));
+    wait_until("both jobs have run", LONG, || ran().len() >= 2);
     for keeper in jobs.iter().filter(|job| job.ended().is_none()) {
         keeper.signal(Signal::TERM);
         assert_eq!(keeper.wait_exit(LONG), 0);
@@ -106,8 +106,8 @@ fn the_documented_wait_for_a_rollout_ignores_the_old_leader_fake() {
     command.env("REDLEADER_LOCK", "rollout").env("REDLEADER_REDIS", nodes.urls().join(","));
     command.env("KUBERNETES_SERVICE_HOST", host).env("KUBERNETES_SERVICE_PORT", port);
     let wait = Process::start("wait", command);
-    eventually("it reports the old leader", LONG, || {
-        wait.stderr().iter().any(|line| line.text.contains("is of an older revision")).then_some(())
+    wait_until("it reports the old leader", LONG, || {
+        wait.stderr().iter().any(|line| line.text.contains("is of an older revision"))
     });
     assert!(wait.ended().is_none());
     move_to("web-2");

@@ -15,7 +15,7 @@ use serde::Deserialize;
 use crate::lock_client::{acquire, extend, lock_check, observe, release};
 use test_support::{
     BRIEF, Checker, Flavour, OverlapMeter, Replica, ReplicaOptions, Server, ServerOptions, Servers, Value, assert_safe,
-    binary, eventually, figure, resp, run, setting,
+    binary, figure, resp, run, setting, wait_until,
 };
 
 const LOCK: &str = "job";
@@ -231,9 +231,7 @@ fn replies_and_stored_state_have_the_released_format() {
             let mut runner = ScriptRunner::start(fixture, flavour);
             runner.assert_verdict(&observe(), "free");
             runner.assert_verdict(&acquire("a:1", 7), "quarantined");
-            eventually("the quarantine ends", BRIEF, || {
-                (runner.ask(&lock_check())["quarantined"] == "0").then_some(())
-            });
+            wait_until("the quarantine ends", BRIEF, || runner.ask(&lock_check())["quarantined"] == "0");
             runner.assert_verdict(&lock_check(), "free");
             runner.assert_verdict(&acquire("a:1", 7), "granted");
             runner.assert_verdict(&acquire("b:1", 8), "held");
@@ -356,10 +354,10 @@ fn a_replica_of_the_last_release_and_one_of_this_build_elect_and_exclude_each_ot
         assert_safe!(own > token, "{own} after {token}");
         token = own;
         // The standby reads the holder and the token from the other version's lock.
-        eventually("the new replica sees the holder and its token", BRIEF, || {
+        wait_until("the new replica sees the holder and its token", BRIEF, || {
             let report = restarted.leader_json();
             let is_right = report["holder"] == leader.identity() && report["holderKind"] == "redleader";
-            (is_right && report["token"] == token && report["leading"] == false).then_some(())
+            is_right && report["token"] == token && report["leading"] == false
         });
         assert!(leader.leads() && !restarted.leads());
         if round <= 4 {
@@ -387,19 +385,17 @@ fn a_replica_of_the_last_release_leaves_a_lock_to_the_named_one() {
         ReplicaOptions::new(LOCK, identity, &servers.urls()).binary(binary).args(["--ttl", "3s"]).start()
     };
     let pair = [start("a", binary()), start("b", binary())];
-    eventually("one of them leads", BRIEF, || pair.iter().any(Replica::leads).then_some(()));
+    wait_until("one of them leads", BRIEF, || pair.iter().any(Replica::leads));
     let old = start("old", last);
     for _ in 0..HANDOVERS {
         let leader = pair.iter().position(Replica::leads).expect("a or b leads");
         let (leader, next) = (&pair[leader], &pair[1 - leader]);
         for standby in [next, &old] {
-            eventually("the standby sees the holder", BRIEF, || {
-                (standby.leader_json()["holder"] == leader.identity()).then_some(())
-            });
+            wait_until("the standby sees the holder", BRIEF, || standby.leader_json()["holder"] == leader.identity());
         }
         let resigned = leader.command(&["resign", "--to", next.identity(), "--for", "0s"]);
         assert_eq!(resigned.code, 0, "{resigned:?}");
-        eventually("the named replica leads", BRIEF, || next.leads().then_some(()));
+        wait_until("the named replica leads", BRIEF, || next.leads());
     }
     assert!(old.logged("elected").is_empty());
 }

@@ -12,7 +12,7 @@ use crate::wrapper::environments::ControlGroup;
 use test_support::witness::{after_setup, children, exists, program_after_setup, signal};
 use test_support::{
     LONG, Port, Process, ReplicaOptions, Servers, TempDir, assert_safe, binary, eventually, mutant_binary, run,
-    with_timers,
+    wait_until, with_timers,
 };
 
 /// A lock whose key outlasts the test, so that only lock recovery can move it.
@@ -49,7 +49,7 @@ impl Lock {
         below.iter().for_each(|pid| signal(*pid, Signal::STOP));
         below.iter().for_each(|pid| signal(*pid, Signal::KILL));
         leader.kill9();
-        eventually("all descendants have exited", LONG, || (!below.iter().any(|pid| exists(*pid))).then_some(()));
+        wait_until("all descendants have exited", LONG, || !below.iter().any(|pid| exists(*pid)));
         self.keep_key();
     }
 
@@ -93,7 +93,7 @@ fn no_other_pod_container_or_host_recovers_a_sidecars_lock_as_root() {
     let wrapper = lock.replica(AS_PID_1).env("POD_UID", "1").child(["sleep", "600"]);
     assert_safe!(!treats_as_dead(wrapper), "a wrapper, which would release the lock");
     // The wrapper in the PID namespace dies after its launcher, and holds the instance lock until then.
-    eventually("the same pod recovers the lock", LONG, || treats_as_dead(in_pod(SAME_HOST)).then_some(()));
+    wait_until("the same pod recovers the lock", LONG, || treats_as_dead(in_pod(SAME_HOST)));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use redleader::Elector;
 use super::{recovery_outcomes, start_standby, unique_lock};
 use test_support::{
     Flavour, LONG, Port, Proxy, Replica, Server, ServerOptions, Servers, TempDir, Timers, assert_safe, boot_ms,
-    eventually, figure, let_time_pass, mutant_binary, setting, with_timers,
+    eventually, figure, let_time_pass, mutant_binary, setting, wait_until, with_timers,
 };
 
 /// Waits until the leader has led for so long that its death does not count as a crash loop, and returns its token.
@@ -105,7 +105,7 @@ fn a_panic_of_a_rust_program_waits_for_the_release() {
         let mut timing = redleader::election::timing::TimingConfig::with_ttl(Duration::from_millis(timers.ttl));
         timing.node_timeout = Some(Duration::from_millis(timers.node_timeout));
         let elector = Elector::builder("job", &urls).timing(timing).start().unwrap();
-        eventually("it leads", LONG, || elector.is_leading().then_some(()));
+        wait_until("it leads", LONG, || elector.is_leading());
         // With this delay, the release arrives in time only if the drop waits for it.
         proxies.iter().for_each(|proxy| proxy.delay(Duration::from_millis(timers.node_timeout / 4)));
         let unwound = catch_unwind(AssertUnwindSafe(move || {

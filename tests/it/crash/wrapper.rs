@@ -8,8 +8,8 @@ use rustix::process::Signal;
 use super::{DEAD_HOLDER_EVENT, reapers, recovery_outcomes, start_standby, unique_lock};
 use test_support::witness::{Witness, after_setup, children, exists, signal, watchdog};
 use test_support::{
-    LONG, Port, Replica, ReplicaOptions, Servers, assert_safe, binary, boot_micros, eventually, figure, mutant_binary,
-    percentile, run, scale, with_timers,
+    LONG, Port, Replica, ReplicaOptions, Servers, assert_safe, binary, boot_micros, figure, mutant_binary, percentile,
+    run, scale, wait_until, with_timers,
 };
 
 /// With the default timing, the key of a dead leader lasts at least this long.
@@ -33,7 +33,7 @@ fn the_next_replica_works_long_before_the_key_of_a_killed_wrapper_expires() {
     let (mut token, mut took) = (witness.wait_written(0, LONG).token, Vec::new());
     for round in 0..scale().pick(5, 100) {
         let next = start_standby(wrapper(&lock, &format!("r{round}"), &nodes, &witness));
-        eventually("both replicas subscribe to releases", LONG, || (nodes.listening(&lock) == [2, 2, 2]).then_some(()));
+        wait_until("both replicas subscribe to releases", LONG, || nodes.listening(&lock) == [2, 2, 2]);
         let killed = boot_micros();
         leader.kill9();
         let gap = next_write_us(&witness, token) - killed;
@@ -67,7 +67,7 @@ fn a_restarted_container_releases_the_dead_wrappers_lock_as_root() {
 
 /// Waits until the reaper exits, and returns true if it has released the lock.
 fn has_released(wrapper: &Replica, reaper: u32) -> bool {
-    eventually("the reaper has exited", LONG, || (!exists(reaper)).then_some(()));
+    wait_until("the reaper has exited", LONG, || !exists(reaper));
     wrapper.wait_exit(LONG);
     !recovery_outcomes(wrapper).is_empty()
 }

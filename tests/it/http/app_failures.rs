@@ -10,7 +10,7 @@ use test_support::witness::after_setup;
 
 use test_support::{
     Checker, FakeKubernetes, OverlapMeter, Port, Replica, ReplicaOptions, Rng, Servers, TempDir, Timers, Track,
-    boot_ms, eventually, figure, let_time_pass, pod_path, scale, terms, with_timers_from,
+    boot_ms, eventually, figure, let_time_pass, pod_path, scale, terms, wait_until, with_timers_from,
 };
 
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -109,7 +109,7 @@ fn a_leader_without_its_app_yields_again_and_again() {
         wait_for_work(&pods, 0);
         pods.iter_mut().for_each(Pod::stop_app);
         let step_downs = || pods.iter().map(|pod| pod.sidecar.logged("stepped down").len()).sum::<usize>();
-        eventually("there were more step-downs than replicas", PATIENCE, || (step_downs() > 2).then_some(()));
+        wait_until("there were more step-downs than replicas", PATIENCE, || step_downs() > 2);
         let leader = eventually("a replica leads", PATIENCE, || pods.iter().position(|pod| pod.sidecar.leads()));
         assert_eq!(pods[leader].sidecar.metric("app_healthy", &[]), 0.0);
         let line = pods[leader].sidecar.wait_for_message("app not detected", 1, PATIENCE);

@@ -1,6 +1,6 @@
 //! App health as a condition of leadership, with every kind of check.
 
-use std::io::{Read, Write};
+use std::io::Write;
 use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use test_support::{
-    Checker, Flavour, Port, Replica, ReplicaOptions, SLOW, Server, ServerOptions, Servers, TempDir, boot_ms,
-    eventually, figure, stays_true,
+    Checker, Flavour, Port, Replica, ReplicaOptions, Responder, SLOW, Server, ServerOptions, Servers, TempDir, boot_ms,
+    eventually, figure, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(2);
@@ -84,12 +84,12 @@ fn an_unhealthy_app_never_leads_while_a_peer_is_healthy() {
         (_, true) => Some((c, b)),
         _ => None,
     });
-    eventually("a reports its unhealthy app", SLOW, || {
+    wait_until("a reports its unhealthy app", SLOW, || {
         let (status, reason) = a.readyz();
         assert_eq!(status, 503);
         let is_reported =
             a.leader_json()["reason"].as_str().unwrap_or_default().starts_with("standby: the app is not healthy");
-        (is_reported && reason.starts_with("standby: the app is not healthy; held by ")).then_some(())
+        is_reported && reason.starts_with("standby: the app is not healthy; held by ")
     });
     assert_eq!(healthy(a).to_bits(), 0_f64.to_bits());
     assert_eq!(healthy(first).to_bits(), 1_f64.to_bits());
@@ -101,7 +101,7 @@ fn an_unhealthy_app_never_leads_while_a_peer_is_healthy() {
     );
     assert_eq!(a.logged("elected").len(), 0);
     apps[0].set(true);
-    eventually("the app has recovered", SLOW, || (healthy(a) > 0.5).then_some(()));
+    wait_until("the app has recovered", SLOW, || healthy(a) > 0.5);
     assert!(!a.readyz().1.contains("not healthy"));
     second.term();
     assert_eq!(second.wait_exit(SLOW), 0);
@@ -141,9 +141,9 @@ fn if_all_apps_are_unhealthy_one_leads_after_the_grace_and_yields_to_one_that_re
     );
     assert!(waited >= GRACE.as_millis() as u64, "{waited} ms");
     assert!(waited <= (GRACE + TTL).as_millis() as u64 * u64::from(FACTOR), "{waited} ms");
-    eventually("/readyz reports the unhealthy app", SLOW, || {
+    wait_until("/readyz reports the unhealthy app", SLOW, || {
         let (status, reason) = degraded.readyz();
-        (status == 200 && reason.contains("though the app is not healthy")).then_some(())
+        status == 200 && reason.contains("though the app is not healthy")
     });
     app.set(true);
     let before = other.logged("elected").len();
@@ -165,9 +165,9 @@ fn a_flapping_app_leads_less_and_less_often_and_does_not_disturb_a_healthy_leade
     let began = boot_ms();
     // The worst case: the app is healthy until its replica leads, and unhealthy as soon as it does.
     let flap = |until: &dyn Fn() -> bool| {
-        eventually("the flapping ends", SLOW, || {
+        wait_until("the flapping ends", SLOW, || {
             app.set(!a.leads());
-            until().then_some(())
+            until()
         });
     };
     flap(&|| a.logged("elected").len() >= 4);
@@ -190,7 +190,7 @@ fn a_flapping_app_leads_less_and_less_often_and_does_not_disturb_a_healthy_leade
 
 /// An HTTP app whose response the test controls.
 struct HttpApp {
-    address: String,
+    server: Responder,
     mode: Arc<AtomicU8>,
 }
 
@@ -203,39 +203,32 @@ const NO_HTTP: u8 = 5;
 
 impl HttpApp {
     fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap().to_string();
         let mode = Arc::new(AtomicU8::new(OK));
         let set = Arc::clone(&mode);
-        std::thread::spawn(move || {
-            let mut hung = Vec::new();
-            for mut stream in listener.incoming().flatten() {
-                let mode = set.load(Ordering::SeqCst);
-                let mut head = [0; 1024];
-                let read = stream.read(&mut head).unwrap_or(0);
-                assert!(head[..read].starts_with(b"GET /ready?x=1 HTTP/1.1\r\n"), "{:?}", &head[..read]);
-                let answer: &[u8] = match mode {
-                    OK => b"HTTP/1.1 204 No Content\r\n\r\n",
-                    NOT_READY => b"HTTP/1.1 503 Not Yet\r\nContent-Length: 0\r\n\r\n",
-                    MOVED => b"HTTP/1.1 302 Found\r\nLocation: /\r\nContent-Length: 0\r\n\r\n",
-                    NO_HTTP => b"SSH-2.0-x\r\n",
-                    HANGS => {
-                        hung.push(stream);
-                        continue;
-                    }
-                    _ => {
-                        // Endless headers, which the client must not read to the end. One write for each line
-                        // would be too slow on a busy host to reach the client's limit before its timeout.
-                        let lines = b"x-more: and more\r\n".repeat(1000);
-                        let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n");
-                        while stream.write_all(&lines).is_ok() {}
-                        continue;
-                    }
-                };
-                let _ = stream.write_all(answer);
-            }
+        let mut hung = Vec::new();
+        let server = Responder::start(move |request, mut stream| {
+            assert!(request.starts_with("GET /ready?x=1 HTTP/1.1\n"), "{request}");
+            let answer: &[u8] = match set.load(Ordering::SeqCst) {
+                OK => b"HTTP/1.1 204 No Content\r\n\r\n",
+                NOT_READY => b"HTTP/1.1 503 Not Yet\r\nContent-Length: 0\r\n\r\n",
+                MOVED => b"HTTP/1.1 302 Found\r\nLocation: /\r\nContent-Length: 0\r\n\r\n",
+                NO_HTTP => b"SSH-2.0-x\r\n",
+                HANGS => {
+                    hung.push(stream);
+                    return;
+                }
+                _ => {
+                    // Endless headers, which the client must not read to the end. One write for each line
+                    // would be too slow on a busy host to reach the client's limit before its timeout.
+                    let lines = b"x-more: and more\r\n".repeat(1000);
+                    let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n");
+                    while stream.write_all(&lines).is_ok() {}
+                    return;
+                }
+            };
+            let _ = stream.write_all(answer);
         });
-        Self { address, mode }
+        Self { server, mode }
     }
 
     fn set(&self, mode: u8) {
@@ -243,7 +236,7 @@ impl HttpApp {
     }
 
     fn check(&self) -> String {
-        format!("http://{}/ready?x=1", self.address)
+        format!("http://{}/ready?x=1", self.server.address)
     }
 }
 
@@ -265,9 +258,7 @@ fn an_app_that_hangs_or_fails_over_http_costs_its_leadership_but_no_extend() {
         leaderships += 1;
         a.wait_elected(leaderships, SLOW);
         let extended = a.metric("extend_attempts_total", &[("outcome", "ok")]);
-        eventually("it extends", SLOW, || {
-            (a.metric("extend_attempts_total", &[("outcome", "ok")]) > extended).then_some(())
-        });
+        wait_until("it extends", SLOW, || a.metric("extend_attempts_total", &[("outcome", "ok")]) > extended);
         app.set(mode);
         assert_eq!(a.wait_for_message("stepped down", leaderships, SLOW).text("reason"), "app-unhealthy");
         let line = a.wait_for_message("app not healthy", leaderships, SLOW);
@@ -321,12 +312,12 @@ fn a_check_command_gets_no_secret_and_is_killed_with_its_descendants() {
     stays_true("no check is left behind", Duration::from_secs(3), || count_processes(mark) <= 2);
     std::fs::remove_file(directory.join("hang")).unwrap();
     a.wait_elected(2, SLOW);
-    eventually("the last hung check is killed", SLOW, || (count_processes(mark) == 0).then_some(()));
+    wait_until("the last hung check is killed", SLOW, || count_processes(mark) == 0);
     directory.write("hang", "");
-    eventually("the check hangs", SLOW, || (count_processes(mark) > 0).then_some(()));
+    wait_until("the check hangs", SLOW, || count_processes(mark) > 0);
     a.process().signal(Signal::TERM);
     assert_eq!(a.wait_exit(SLOW), 0);
-    eventually("no check survives the exit", SLOW, || (count_processes(mark) == 0).then_some(()));
+    wait_until("no check survives the exit", SLOW, || count_processes(mark) == 0);
 }
 
 #[test]
@@ -371,14 +362,14 @@ fn the_lock_goes_to_a_replica_whose_app_has_its_port_open() {
     let b = detecting(&nodes, "b", &ports[1]).args(["--priority", "low"]).start();
     let without = detecting(&nodes, "c", &ports[2]).start();
     for standby in [&b, &without] {
-        eventually("it sees the holder", SLOW, || (standby.leader_json()["holder"] == "a").then_some(()));
+        wait_until("it sees the holder", SLOW, || standby.leader_json()["holder"] == "a");
     }
     drop(tcp);
     assert_eq!(a.wait_for_message("stepped down", 1, TTL * FACTOR).text("reason"), "app-unhealthy");
     b.wait_elected(1, SLOW);
     assert!(without.logged("elected").is_empty());
     assert_eq!(b.command(&["drain"]).code, 0);
-    eventually("b drains", SLOW, || (b.leader_json()["state"] == "draining").then_some(()));
+    wait_until("b drains", SLOW, || b.leader_json()["state"] == "draining");
     drop(udp);
     stays_true("an app that shuts down may still work", EVERY * FAILURES * FACTOR, || b.leads());
     Checker::check_replicas([&a, &b, &without]).assert_clean("detection");

@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 
 use test_support::{
     BRIEF, HttpConnection, Mode, Output, Port, Process, Proxy, Replica, ReplicaOptions, Server, Servers, TempDir,
-    binary, boot_ms, eventually, figure, run, stays_true,
+    binary, boot_ms, eventually, figure, redleader, run, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(1);
@@ -138,7 +138,7 @@ fn each_path_answers_as_documented_in_each_state() {
     let mut servers = Servers::start(3);
     servers.iter_mut().for_each(Server::kill);
     let a = options("a", &servers.urls()).args(["--handover-delay", "2s"]).start();
-    eventually("a has tried all nodes", BRIEF, || (a.logged("node has no vote").len() == 3).then_some(()));
+    wait_until("a has tried all nodes", BRIEF, || a.logged("node has no vote").len() == 3);
     let starting = Expected {
         state: "starting",
         ready: (503, "0 of 3 Redis nodes can vote, 2 required"),
@@ -149,32 +149,32 @@ fn each_path_answers_as_documented_in_each_state() {
     };
     assert_answers(&a, &starting);
     servers.iter_mut().for_each(|server| server.start_again(test_support::Data::Lost));
-    eventually("the reason names the quarantine", BRIEF, || a.readyz().1.contains("in quarantine for").then_some(()));
+    wait_until("the reason names the quarantine", BRIEF, || a.readyz().1.contains("in quarantine for"));
     a.wait_elected(1, BRIEF);
     let healthy_in =
         |state, ready, leading, holder| Expected { state, ready, healthy: 200, started: 200, leading, holder };
     assert_answers(&a, &healthy_in("leader", (200, "leading with token"), true, Some("a")));
     let b = options("b", &servers.urls()).start();
-    eventually("b sees a as the holder", BRIEF, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", BRIEF, || b.leader_json()["holder"] == "a");
     assert_answers(&b, &healthy_in("standby", (503, "held by a"), false, Some("a")));
     assert_eq!(b.leader_json()["token"], a.leader_json()["token"], "a standby reports the holder's token");
 
     let drained = b.command(&["drain"]);
     assert_eq!(drained.code, 0, "{drained:?}");
-    eventually("b drains", BRIEF, || (b.leader_json()["state"] == "draining").then_some(()));
+    wait_until("b drains", BRIEF, || b.leader_json()["state"] == "draining");
     assert_answers(&b, &healthy_in("draining", (503, "held by a"), false, Some("a")));
     assert_eq!(a.command(&["drain"]).code, 0);
-    eventually("a drains", BRIEF, || (a.leader_json()["state"] == "draining").then_some(()));
+    wait_until("a drains", BRIEF, || a.leader_json()["state"] == "draining");
     assert_answers(&a, &healthy_in("draining", (200, "leading with token"), true, Some("a")));
 
     // The handover delay is long enough to check all routes.
     let asked = boot_ms();
     assert_eq!(a.command(&["resign", "--for", "1m"]).code, 0);
-    eventually("a steps down", BRIEF, || (a.leader_json()["state"] == "stepping-down").then_some(()));
+    wait_until("a steps down", BRIEF, || a.leader_json()["state"] == "stepping-down");
     assert_answers(&a, &healthy_in("stepping-down", (503, "resign"), false, None));
     let down = a.wait_for_message("stepped down", 1, BRIEF);
     assert!(down.number("boot_ms").unwrap() >= asked + 2000, "not before the handover delay: {:?}", down.json);
-    eventually("a reports no holder", BRIEF, || (a.leader_json()["state"] == "draining").then_some(()));
+    wait_until("a reports no holder", BRIEF, || a.leader_json()["state"] == "draining");
     assert_eq!(a.readyz().0, 503);
 }
 
@@ -235,10 +235,10 @@ fn requests_are_limited() {
     }
     assert_eq!(ask("GET", "/leader/stream", "").unwrap().status, 503, "the 65th stream");
     drop(streams.pop());
-    eventually("a closed stream frees a slot", BRIEF, || {
+    wait_until("a closed stream frees a slot", BRIEF, || {
         let mut connection = replica.connect().unwrap();
         connection.send(b"GET /leader/stream HTTP/1.1\r\nhost: x\r\n\r\n").unwrap();
-        connection.line().unwrap().contains("200").then_some(())
+        connection.line().unwrap().contains("200")
     });
     // Request headers time out after five seconds, which is checked once a second.
     let ended = half.line();
@@ -308,7 +308,7 @@ fn open_connections_delay_neither_release_nor_exit() {
         let a = options("a", &servers.urls()).start();
         a.wait_elected(1, BRIEF);
         let b = options("b", &servers.urls()).start();
-        eventually("b sees a as the holder", BRIEF, || (b.leader_json()["holder"] == "a").then_some(()));
+        wait_until("b sees a as the holder", BRIEF, || b.leader_json()["holder"] == "a");
         let open = if with_connections { open_stalled_connections(&a) } else { Vec::new() };
         a.term();
         let asked = boot_ms();
@@ -351,22 +351,16 @@ fn an_existing_connection_gets_503_during_shutdown() {
     servers[2].cont();
 }
 
-fn redleader(words: &[&str]) -> Output {
-    let mut command = Command::new(binary());
-    command.args(words);
-    run(words[0], command, BRIEF)
-}
-
 /// Runs `status` for the nodes and the local replica.
 fn status(servers: &Servers, control: &str, more: &[&str]) -> Output {
     let urls = servers.urls().join(",");
     let words = ["status", "--lock", "job", "--redis", &urls, "--ttl", "1s", "--control", control];
-    redleader(&[&words[..], more].concat())
+    redleader(&[&words[..], more].concat(), &[])
 }
 
 fn wait(servers: &Servers, more: &[&str]) -> Output {
     let urls = servers.urls().join(",");
-    redleader(&[&["wait", "--lock", "job", "--redis", &urls, "--ttl", "1s"][..], more].concat())
+    redleader(&[&["wait", "--lock", "job", "--redis", &urls, "--ttl", "1s"][..], more].concat(), &[])
 }
 
 #[test]
@@ -405,7 +399,7 @@ fn status_and_wait_exit_with_the_code_of_their_result() {
         (&"leader".into(), &true.into(), &"a".into())
     );
 
-    eventually("every node has the key", BRIEF, || servers.values("job").iter().all(Option::is_some).then_some(()));
+    wait_until("every node has the key", BRIEF, || servers.values("job").iter().all(Option::is_some));
     let all_up = status(&servers, &replica.control(), &["--output", "json"]);
     assert_eq!(all_up.code, 0, "{all_up:?}");
     let output_json: Json = serde_json::from_str(&all_up.stdout).unwrap();
@@ -455,27 +449,27 @@ fn resign_and_drain_work_on_each_kind_of_control_socket() {
         let servers = Servers::start(3);
         let replica = options("a", &servers.urls()).args(["--control", &control]).start();
         replica.wait_elected(1, BRIEF);
-        let resigned = redleader(&["resign", "--for", "1500ms", "--timeout", "0s", "--control", &control]);
+        let resigned = redleader(&["resign", "--for", "1500ms", "--timeout", "0s", "--control", &control], &[]);
         assert_eq!(resigned.code, 0, "{resigned:?}");
         assert_eq!(resigned.stdout, "stepping down; not campaigning for 1s 500ms\n");
         let down = replica.wait_for_message("stepped down", 1, BRIEF).number("boot_ms").unwrap();
         let again = replica.wait_elected(2, BRIEF).number("boot_ms").unwrap();
         assert!(again - down >= 1400, "did not campaign for {} ms although there is no other replica", again - down);
-        let drained = redleader(&["drain", "--control", &control]);
+        let drained = redleader(&["drain", "--control", &control], &[]);
         assert_eq!(drained.code, 0, "{drained:?}");
         assert!(drained.stdout.starts_with("draining: the lock is kept"), "{drained:?}");
         stays_true("it keeps its leadership", TTL, || replica.leads());
-        assert_eq!(redleader(&["resign", "--timeout", "0s", "--control", &control]).code, 0);
+        assert_eq!(redleader(&["resign", "--timeout", "0s", "--control", &control], &[]).code, 0);
         replica.wait_for_message("stepped down", 2, BRIEF);
         stays_true("it does not campaign again", TTL, || !replica.leads());
         replica.term();
         assert_eq!(replica.wait_exit(BRIEF), 0);
-        let nobody = redleader(&["resign", "--control", &control]);
+        let nobody = redleader(&["resign", "--control", &control], &[]);
         assert_eq!(nobody.code, 64, "{nobody:?}");
         assert!(nobody.stderr.starts_with(&format!("cannot connect to a replica at {control}")), "{nobody:?}");
     }
     assert!(!directory.join("control").exists(), "the socket file is removed on exit");
-    let off = redleader(&["resign", "--control", "off"]);
+    let off = redleader(&["resign", "--control", "off"], &[]);
     assert_eq!(off.code, 64, "{off:?}");
 }
 
@@ -536,7 +530,7 @@ fn only_the_own_user_and_root_can_use_control_as_root() {
             assert!(rejected.stderr.contains(message), "{rejected:?}");
         }
         assert_eq!(replica.leader_json()["state"], "leader", "the commands had no effect");
-        assert_eq!(redleader(&["resign", "--timeout", "0s", "--control", control]).code, 0, "root is allowed");
+        assert_eq!(redleader(&["resign", "--timeout", "0s", "--control", control], &[]).code, 0, "root is allowed");
         replica.wait_for_message("stepped down", 1, BRIEF);
         servers[0].cli(&["FLUSHALL"]);
     }
@@ -550,7 +544,7 @@ fn only_the_own_user_and_root_can_use_control_as_root() {
     let control = format!("@redleader-{}", port.number());
     assert_eq!(as_user("65534", &["drain", "--control", &control]).code, 0);
     assert_eq!(as_user("65533", &["drain", "--control", &control]).code, 64);
-    assert_eq!(redleader(&["drain", "--control", &control]).code, 0);
+    assert_eq!(redleader(&["drain", "--control", &control], &[]).code, 0);
 }
 
 /// Kubernetes probes a pod at its address, which is IPv6 in some clusters and IPv4 in others.

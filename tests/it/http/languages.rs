@@ -12,7 +12,7 @@ use rustix::process::Signal;
 
 use self::sidecar::Sidecar;
 use self::sockets::{Relay, Store};
-use test_support::{Port, Process, ReplicaOptions, Servers, TempDir, cache, eventually, run, setting};
+use test_support::{Port, Process, ReplicaOptions, Servers, TempDir, cache, eventually, run, setting, wait_until};
 
 /// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -210,13 +210,13 @@ fn works_only_while_it_leads(project: &Project) {
 
     let standby = ReplicaOptions::new(LOCK, "standby", &nodes.urls()).args(["--ttl", TTL]).start();
     // A drained standby cannot win if the leader loses its lock on a busy host.
-    eventually("the standby is drained, and shows the leader's token", TIMEOUT, || {
+    wait_until("the standby is drained, and shows the leader's token", TIMEOUT, || {
         let is_drained = standby.command(&["drain"]).code == 0;
         let status = standby.leader_json();
         if status["leading"] == true {
             standby.command(&["resign"]);
         }
-        (is_drained && status["leading"] == false && status["token"].is_u64()).then_some(())
+        is_drained && status["leading"] == false && status["token"].is_u64()
     });
     project.stays_idle(&standby.address(), "a standby");
     drop(standby);

@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 
 use test_support::{
     Process, Replica, ReplicaOptions, SLOW, Servers, TempDir, assert_safe, binary, boot_ms, eventually, figure, run,
-    scale, stays_true,
+    scale, stays_true, wait_until,
 };
 
 /// The node timeout is long, so that a busy host does not end a leadership.
@@ -54,7 +54,7 @@ fn a_reader_never_sees_an_incomplete_file() {
             // Add changes of leadership to the updates that extends cause.
             while !is_over.load(Ordering::SeqCst) {
                 let _ = a.command(&["resign", "--for", "10ms"]);
-                eventually("it leads again", SLOW, || (a.leads() || is_over.load(Ordering::SeqCst)).then_some(()));
+                wait_until("it leads again", SLOW, || a.leads() || is_over.load(Ordering::SeqCst));
             }
         });
         while versions.len() < wanted && boot_ms() < began + 90_000 {
@@ -92,7 +92,7 @@ fn the_file_of_a_killed_process_expires_on_its_own() {
     // Each extend updates the file.
     let until = |file: &Json| file["validUntilBootMs"].as_u64().unwrap_or(0);
     let first = until(&read(&path).unwrap());
-    eventually("an extend updates the file", SLOW, || (until(&read(&path).unwrap()) > first).then_some(()));
+    wait_until("an extend updates the file", SLOW, || until(&read(&path).unwrap()) > first);
     let killed = a.kill9();
     let left = read(&path).expect("the file is left behind");
     assert!(left["leading"] == true);
@@ -131,7 +131,7 @@ fn a_missing_directory_causes_a_warning_and_no_step_down() {
 fn assert_leads_despite_write_errors(a: &Replica) {
     let failed = || a.metric("leadership_file_errors_total", &[]);
     let before = failed();
-    eventually("writes fail", SLOW, || (failed() >= before + 3.0).then_some(()));
+    wait_until("writes fail", SLOW, || failed() >= before + 3.0);
     stays_true("it keeps leading", Duration::from_secs(2), || a.leads());
     assert_eq!(a.logged("leadership file cannot be written").len(), 1, "expected exactly one warning");
 }
@@ -185,9 +185,7 @@ fn with_a_full_disk_the_leader_keeps_leading_and_a_wrong_file_is_removed_as_root
     eventually("the file is fresh", SLOW, || read(&path).filter(|file| shows_leading(file, boot_ms())));
     disk.fill();
     assert_eq!(a.command(&["resign", "--for", "30s"]).code, 0);
-    eventually("the file no longer shows it leading", SLOW, || {
-        read(&path).is_none_or(|file| file["leading"] == false).then_some(())
-    });
+    wait_until("the file no longer shows it leading", SLOW, || read(&path).is_none_or(|file| file["leading"] == false));
     a.term();
     assert_eq!(a.wait_exit(SLOW), 0);
 }

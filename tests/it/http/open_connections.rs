@@ -2,7 +2,7 @@
 
 use test_support::locker::example;
 use test_support::{
-    HttpConnection, Port, Process, Replica, ReplicaOptions, SOON, Servers, boot_ms, eventually, figure,
+    HttpConnection, Port, Process, Replica, ReplicaOptions, SOON, Servers, boot_ms, eventually, figure, wait_until,
 };
 
 /// The example app and its replica.
@@ -35,7 +35,7 @@ fn a_kept_connection_ends_with_the_leadership() {
     let (leader, other) =
         eventually("a replica leads", SOON, || [(&a, &b), (&b, &a)].into_iter().find(|(app, _)| app.replica.leads()));
     let status_of = |app: &App| app.connect().get("/").map_or(0, |answer| answer.status);
-    eventually("the leader's app serves", SOON, || (status_of(leader) == 200).then_some(()));
+    wait_until("the leader's app serves", SOON, || status_of(leader) == 200);
     assert_eq!(status_of(other), 503);
 
     let mut kept = leader.connect();
@@ -47,6 +47,6 @@ fn a_kept_connection_ends_with_the_leadership() {
         kept.get("/").map_or(Some(()), |answer| (answer.status == 503).then_some(()))
     });
     figure("a keep-alive connection at a step-down", &format!("ended {} ms after", boot_ms() - stepped));
-    eventually("the next leader's app serves", SOON, || (status_of(other) == 200).then_some(()));
+    wait_until("the next leader's app serves", SOON, || status_of(other) == 200);
     assert_eq!(status_of(leader), 503);
 }

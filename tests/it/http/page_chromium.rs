@@ -8,7 +8,7 @@ use std::path::Path;
 use test_support::wait::within;
 use test_support::{
     Browser, Checker, Data, Page, Replica, ReplicaOptions, SLOW, Servers, TempDir, View, boot_ms, eventually, figure,
-    setting,
+    setting, wait_until,
 };
 
 mod states;
@@ -85,14 +85,14 @@ fn the_page_shows_a_handover_without_a_reload() {
     // The leader's validity bar shrinks between two extends, and each extend refills it.
     let page = open(&browser, LIGHT, second);
     let left = || page.evaluate("document.getElementById('validity')?.value ?? -1").as_f64().unwrap();
-    eventually("the bar shows a validity", SLOW, || (left() > 0.0).then_some(()));
+    wait_until("the bar shows a validity", SLOW, || left() > 0.0);
     let (mut last, mut fell, mut rose) = (left(), false, false);
-    eventually("the bar shrinks and refills", SLOW, || {
+    wait_until("the bar shrinks and refills", SLOW, || {
         let present = left();
         fell |= present < last;
         rose |= present > last;
         last = present;
-        (fell && rose).then_some(())
+        fell && rose
     });
     assert_eq!(page.complaints(), Vec::<String>::new());
     Checker::check_replicas(&replicas).assert_clean("status page");
@@ -132,9 +132,9 @@ fn the_page_is_accessible_in_every_view() {
     assert_eq!(page.text("#who strong"), leader.identity());
     assert_eq!(page.text("#live"), "Refreshed every 5 seconds");
     let rendered_at = page.text("#history time");
-    eventually("the browser reloads the page", SLOW, || {
+    wait_until("the browser reloads the page", SLOW, || {
         let again = page.text("#history time");
-        (!again.is_empty() && again != rendered_at).then_some(())
+        !again.is_empty() && again != rendered_at
     });
     for words in ["fencing token", "Confirmed for", "granted", "Recent changes", "was elected", "of 3 can vote"] {
         assert!(page.text("#status").contains(words), "{words}: {}", page.text("#status"));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use test_support::strace::{FOREVER, block_thread, election_thread};
 use test_support::{
     Answer, BRIEF, Call, Fake, OverlapMeter, Replica, ReplicaOptions, Server, Servers, assert_safe, boot_ms,
-    eventually, figure, let_time_pass, resp::Value, stays_true,
+    eventually, figure, let_time_pass, resp::Value, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(1);
@@ -57,7 +57,7 @@ fn a_hung_loop_is_neither_alive_nor_ready_with_strace_as_root() {
     stays_true("the other leads, and the hung one is not ready", TTL, || other.leads() && !replica.leads());
     // When the loop resumes, it detects that the leadership has expired, and the replica becomes a standby.
     tracer.kill();
-    eventually("/livez returns 200 again", BRIEF, || (replica.get("/livez").unwrap().status == 200).then_some(()));
+    wait_until("/livez returns 200 again", BRIEF, || replica.get("/livez").unwrap().status == 200);
     let down = replica.wait_for_message("stepped down", 1, BRIEF);
     assert!(down.number("boot_ms").unwrap() <= until + 1, "{:?}", down.json);
     meter.finish();
@@ -96,7 +96,7 @@ fn gauges_are_right_at_the_first_scrape_after_a_loss() {
     // Without a quorum: scrape until the loss shows.
     servers[0].stop();
     servers[1].stop();
-    eventually("is_leader drops to 0", BRIEF, || (replica.metric("is_leader", &[]) == 0.0).then_some(()));
+    wait_until("is_leader drops to 0", BRIEF, || replica.metric("is_leader", &[]) == 0.0);
     assert_non_leader_metrics(&replica);
     replica.wait_for_message("stepping down", 1, BRIEF);
     assert_eq!(replica.logged("stepping down").len(), 1);
@@ -211,9 +211,9 @@ fn invalid_replies_of_a_fake_cause_neither_a_panic_nor_leadership() {
         });
         let replica = options("a", &fakes.each_ref().map(Fake::url)).start();
         let asked = |fake: &Fake| fake.calls().iter().filter(|call| call.name == "EVALSHA").count() >= 3;
-        eventually(&format!("{what}: each node gets 3 requests, or the replica exits"), BRIEF, || {
+        wait_until(&format!("{what}: each node gets 3 requests, or the replica exits"), BRIEF, || {
             assert_survived_or_ended(what, &replica);
-            (fakes.iter().all(asked) || !replica.is_running()).then_some(())
+            fakes.iter().all(asked) || !replica.is_running()
         });
         assert_survived_or_ended(what, &replica);
         if replica.is_running() {

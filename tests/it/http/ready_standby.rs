@@ -4,7 +4,6 @@ mod reports;
 mod rollouts;
 mod surroundings;
 
-use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,7 +11,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use test_support::{
-    Checker, Released, Repeated, Replica, ReplicaOptions, SLOW, Servers, boot_ms, eventually, stays_true,
+    Checker, Released, Replica, ReplicaOptions, Responder, SLOW, Servers, boot_ms, redleader, redleader_at, stays_true,
+    wait_until,
 };
 
 const GRACE: Duration = Duration::from_secs(4);
@@ -23,27 +23,19 @@ const SETTINGS: &str = "--ttl 3s --node-timeout 500ms --app-ready-every 100ms --
 struct App {
     port: u16,
     passing: Arc<Mutex<Vec<&'static str>>>,
-    _server: Repeated<()>,
+    _server: Responder,
 }
 
 impl App {
     fn start(passing: &[&'static str]) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        listener.set_nonblocking(true).unwrap();
-        let port = listener.local_addr().unwrap().port();
         let passing = Arc::new(Mutex::new(passing.to_vec()));
         let paths = Arc::clone(&passing);
-        let server = Repeated::start(Duration::from_millis(10), move |(): &mut ()| {
-            let Ok((mut stream, _)) = listener.accept() else { return };
-            let mut request = [0; 1024];
-            let length = stream.read(&mut request).unwrap_or_default();
-            let request = String::from_utf8_lossy(&request[..length]);
+        let server = Responder::start(move |request, stream| {
             let passes = paths.lock().unwrap().iter().any(|path| request.starts_with(&format!("GET {path} ")));
             let status = if passes { 200 } else { 503 };
-            let length = u8::from(request.starts_with("GET /cut "));
-            let _ = write!(stream, "HTTP/1.1 {status} X\r\nContent-Length: {length}\r\n\r\n");
+            Responder::send(stream, status, request.starts_with("GET /cut ").into(), "");
         });
-        Self { port, passing, _server: server }
+        Self { port: server.address.port(), passing, _server: server }
     }
 
     fn pass(&self, paths: &[&'static str]) {
@@ -71,9 +63,9 @@ fn without_probes(urls: &[String], identity: &str) -> ReplicaOptions {
 
 /// Returns a replica's row in the output of this binary's `replicas`, or null.
 fn row_by(binary: &std::path::Path, nodes: &Servers, identity: &str) -> Value {
-    let mut command = std::process::Command::new(binary);
-    command.env_clear().args(["replicas", "--lock=probed", "-o=json", "--redis", &nodes.urls().join(",")]);
-    let listing: Value = serde_json::from_slice(&command.output().unwrap().stdout).unwrap();
+    let output =
+        redleader_at(binary, &["replicas", "--lock=probed", "-o=json", "--redis", &nodes.urls().join(",")], &[]);
+    let listing: Value = serde_json::from_str(&output.stdout).unwrap();
     listing["replicas"].as_array().unwrap().iter().find(|row| row["identity"] == identity).cloned().unwrap_or_default()
 }
 
@@ -82,7 +74,7 @@ fn is_ready(nodes: &Servers, replica: &Replica) -> bool {
 }
 
 fn wait_until_ready(nodes: &Servers, replica: &Replica) {
-    eventually("the replica is ready", SLOW, || is_ready(nodes, replica).then_some(()));
+    wait_until("the replica is ready", SLOW, || is_ready(nodes, replica));
 }
 
 #[test]
@@ -215,10 +207,8 @@ fn settings_with_which_no_handover_could_happen_are_rejected() {
         (r#"--app-startup-probe={"exec":{"command":["a"]}}"#, "must be an httpGet or tcpSocket probe"),
         (r#"--app-startup-probe={"tcpSocket":{"port":1}} -- true"#, "--app-startup-probe: is for a sidecar"),
     ] {
-        let mut command = std::process::Command::new(test_support::binary());
-        command.env_clear().args(["run", "--lock=a", "--redis=unix:///absent"]).args(words.split(' '));
-        let output = command.output().unwrap();
-        let error = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && error.contains(expected), "{words}: {error}");
+        let line = format!("run --lock=a --redis=unix:///absent {words}");
+        let output = redleader(&Vec::from_iter(line.split(' ')), &[]);
+        assert!(output.code != 0 && output.stderr.contains(expected), "{words}: {output:?}");
     }
 }

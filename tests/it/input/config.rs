@@ -7,10 +7,10 @@ use std::time::Duration;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::secrets::Outputs;
-use super::typed::{quorum, redleader, utf16, write};
+use super::typed::{quorum, utf16, without_control, write};
 use test_support::{
     BRIEF, Certificates, Flavour, Output, Port, Process, Replica, ReplicaOptions, Server, ServerOptions, Servers,
-    TempDir, binary, eventually, run,
+    TempDir, binary, eventually, run, wait_until,
 };
 
 /// Asserts that the binary exits with 64 within a second, and prints one line per expected error, starting with that
@@ -18,7 +18,7 @@ use test_support::{
 #[track_caller]
 fn assert_rejected(words: &[&str], env: &[(&str, &str)], errors: &[&str]) {
     let is_quick = |output: &Output| output.took < Duration::from_secs(1);
-    let output = eventually("it exits within a second", BRIEF, || Some(redleader(words, env)).filter(is_quick));
+    let output = eventually("it exits within a second", BRIEF, || Some(without_control(words, env)).filter(is_quick));
     let what = format!("{words:?} {env:?}: {output:?}");
     assert_eq!(output.code, 64, "{what}");
     assert_eq!(output.stdout, "", "{what}");
@@ -61,7 +61,7 @@ fn unsafe_timing_is_rejected_within_a_second() {
     }
     // Zero is a valid duration, but conflicts with the other settings.
     for flag in flags {
-        let output = redleader(&valid_args_with(&[flag, "0s"]), &[]);
+        let output = without_control(&valid_args_with(&[flag, "0s"]), &[]);
         assert!(output.code == 64 && output.stderr.contains(flag), "{output:?}");
     }
     let directory = TempDir::new();
@@ -74,7 +74,7 @@ fn unsafe_timing_is_rejected_within_a_second() {
 fn an_address_in_use_is_rejected() {
     let in_use = Port::claim();
     let _listener = std::net::TcpListener::bind(in_use.address()).unwrap();
-    let output = redleader(&["run", "--lock", "job", "--redis", "redis://h", "--listen", &in_use.address()], &[]);
+    let output = without_control(&["run", "--lock", "job", "--redis", "redis://h", "--listen", &in_use.address()], &[]);
     assert_eq!(output.code, 64, "{output:?}");
     assert!(output.stderr.contains(&format!("cannot listen on --listen {}", in_use.address())), "{output:?}");
 }
@@ -130,7 +130,7 @@ fn an_unencoded_special_character_is_rejected_without_showing_the_secret() {
             (&["run", "--lock", "job", "--redis", &url], vec![]),
             (&["status", "--lock", "job"], vec![("REDLEADER_REDIS", url.as_str())]),
         ] {
-            let output = redleader(words, &env);
+            let output = without_control(words, &env);
             assert_eq!((output.code, output.stdout.as_str()), (64, ""), "{output:?}");
             let text = &output.stderr;
             assert!(text.contains(advice) && text.contains("--redis-password-file"), "{text}");
@@ -250,8 +250,8 @@ fn with_trace_log(identity: &str) -> ReplicaOptions {
 }
 
 fn wait_for_kind(replica: &Replica, kind: &str) {
-    eventually(&format!("{kind} is logged"), BRIEF, || {
-        replica.logged("node has no vote").iter().any(|line| line.text("kind") == kind).then_some(())
+    wait_until(&format!("{kind} is logged"), BRIEF, || {
+        replica.logged("node has no vote").iter().any(|line| line.text("kind") == kind)
     });
 }
 
@@ -268,7 +268,7 @@ fn a_secret_in_every_input_appears_nowhere_while_all_is_well() {
     let leader = with_secrets(with_trace_log("a"), &urls, Some(file.to_str().unwrap())).start();
     leader.wait_elected(1, BRIEF);
     let standby = with_secrets(with_trace_log("b"), &urls, None).start();
-    eventually("b sees a as the holder", BRIEF, || (standby.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", BRIEF, || standby.leader_json()["holder"] == "a");
     for words in [
         &["status", "--control", &leader.control()][..],
         &["status", "--output", "json", "--control", &leader.control()],
@@ -276,10 +276,10 @@ fn a_secret_in_every_input_appears_nowhere_while_all_is_well() {
         &["wait", "--for", "quorum", "--output", "json"],
         &["drain", "--control", &standby.control()],
     ] {
-        eventually(words[0], BRIEF, || {
+        wait_until(words[0], BRIEF, || {
             let output = run("redleader", command_with_secrets(words, &urls), BRIEF);
             outputs.check_output(words[0], &output);
-            (output.code == 0).then_some(())
+            output.code == 0
         });
     }
     let rejected = run("resign", command_with_secrets(&["resign", "--control", &standby.control()], &urls), BRIEF);
@@ -363,7 +363,7 @@ fn a_secret_in_the_wrong_place_is_not_repeated() {
     let with_secret = |form: &str| form.replace("SECRET", SECRET);
     for url in ["redis://u:SECRET@h", "SECRET://h", "redis://h/SECRET", "SECRET", "redis://h?SECRET"].map(with_secret) {
         for name in ["run", "status", "wait"] {
-            let output = redleader(&[name, "--lock", "job"], &[("REDLEADER_REDIS", &url)]);
+            let output = without_control(&[name, "--lock", "job"], &[("REDLEADER_REDIS", &url)]);
             assert_eq!(output.code, 64, "{output:?}");
             outputs.check_output("an invalid URL", &output);
         }

@@ -1,13 +1,13 @@
 //! Text from a server or another user is escaped in every output. The servers are fakes, because real ones do not send
 //! such text.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpListener;
 use std::process::Command;
 
 use serde_json::json;
 
-use test_support::{Answer, Fake, FakeKubernetes, Process, SLOW, Servers, binary, eventually, lease_path, run};
+use test_support::{
+    Answer, Fake, FakeKubernetes, Process, Responder, SLOW, Servers, binary, eventually, lease_path, run,
+};
 
 const DANGEROUS: [char; 8] = ['\u{1b}', '\u{7}', '\u{7f}', '\u{85}', '\u{9b}', '\u{2028}', '\u{202e}', '\u{2066}'];
 
@@ -35,7 +35,7 @@ fn log_of(mut command: Command, format: &str) -> String {
     })
 }
 
-fn redleader(words: &[&str], node: &str) -> Command {
+fn command_for_node(words: &[&str], node: &str) -> Command {
     let mut command = Command::new(binary());
     command.args(words).env("REDLEADER_LOCK", "job").env("REDLEADER_REDIS", node);
     command.env("REDLEADER_CONNECT_TIMEOUT", "10s");
@@ -46,28 +46,22 @@ fn redleader(words: &[&str], node: &str) -> Command {
 fn the_error_of_a_node_is_escaped_fake() {
     let node = Fake::start(|_| Answer::error(&format!("LOADING {}", untrusted_text().replace('\n', " "))));
     for format in ["text", "json"] {
-        assert_escaped(&log_of(redleader(&["run"], &node.url()), format));
-        let doctor = redleader(&["doctor", "--for", "0s", "--ttl", "200s", "--output", format], &node.url());
+        assert_escaped(&log_of(command_for_node(&["run"], &node.url()), format));
+        let doctor = command_for_node(&["doctor", "--for", "0s", "--ttl", "200s", "--output", format], &node.url());
         assert_escaped(&run("doctor", doctor, SLOW).stdout);
     }
 }
 
 #[test]
 fn a_foreign_response_at_the_control_address_is_escaped_fake() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    std::thread::spawn(move || {
-        for mut client in listener.incoming().flatten() {
-            let mut request = [0; 1024];
-            let _ = client.read(&mut request);
-            let report = json!({"lock": "job", "identity": "a", "reason": untrusted_text()}).to_string();
-            let (status, body) = if request.starts_with(b"GET") { (200, report) } else { (409, untrusted_text()) };
-            let _ = client
-                .write_all(format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes());
-        }
+    let server = Responder::start(|request, client| {
+        let report = json!({"lock": "job", "identity": "a", "reason": untrusted_text()}).to_string();
+        let (status, body) = if request.starts_with("GET") { (200, report) } else { (409, untrusted_text()) };
+        Responder::send(client, status, body.len(), &body);
     });
+    let address = server.address.to_string();
     for words in [&["status"][..], &["status", "--output", "json"], &["drain"]] {
-        let command = redleader(&[words, &["--control", &address]].concat(), "redis://127.0.0.1:1");
+        let command = command_for_node(&[words, &["--control", &address]].concat(), "redis://127.0.0.1:1");
         let output = run("a command", command, SLOW);
         assert_escaped(&(output.stdout + &output.stderr));
     }

@@ -195,11 +195,11 @@ fn each_request_to_a_node_with_random_answers_has_one_reply() {
     // A valid answer is a vote once the connection works again.
     let claim = claim("a:1", 7);
     *lock(&next_reply) = Value::Bulk(Some(valid("granted").into_bytes())).encode();
-    test_support::eventually("a valid answer is read", Duration::from_secs(10), || {
+    test_support::wait_until("a valid answer is read", Duration::from_secs(10), || {
         let outcome = lock(&lock_client).ask(Operation::Acquire(claim.clone()));
         let is_waiting = matches!(outcome, Outcome::Failed(_));
         assert!(is_waiting || matches!(outcome, Outcome::Answer(_)), "{outcome:?}");
-        (!is_waiting).then_some(())
+        !is_waiting
     });
 }
 
@@ -665,5 +665,5 @@ fn random_http_requests_are_answered_or_disconnected() {
     let server = entries::HttpServer::start();
     check_random("HTTP requests", 600, &requests(), |bytes| server.feed(&bytes));
     // The client half-closes at once. If the server notices that first, it drops the connection without a response.
-    test_support::eventually("the server answers", Duration::from_secs(10), || server.is_alive().then_some(()));
+    test_support::wait_until("the server answers", Duration::from_secs(10), || server.is_alive());
 }

@@ -11,7 +11,7 @@ use redleader::program::cli::Cli;
 
 use test_support::{
     Certificates, FakeKubernetes, Flavour, Output, Port, Process, SOON, Server, ServerOptions, Servers, TempDir,
-    binary, eventually, get, run,
+    binary, eventually, get, redleader, wait_until,
 };
 
 /// Letters and digits only, which every notation keeps or changes as a whole.
@@ -110,13 +110,6 @@ fn damaged(pem: &str) -> Vec<(&'static str, Vec<u8>, bool)> {
 
 fn path(path: &Path) -> &str {
     path.to_str().unwrap()
-}
-
-/// Runs `redleader WORDS` with these environment variables until it exits.
-fn redleader(words: &[&str], env: &[(&str, &str)]) -> Output {
-    let mut command = Command::new(binary());
-    command.args(words).envs(env.iter().copied());
-    run("redleader", command, SOON)
 }
 
 #[test]
@@ -309,14 +302,14 @@ fn a_secret_that_is_in_use_is_in_no_event_metric_or_log_fake() {
     let options = kubernetes.replica("job", "a", &none, &[&publish[..], &user].concat());
     let replica = options.env("REDLEADER_REDIS", &urls.join(",")).start();
     replica.wait_elected(1, SOON);
-    eventually("everything is published", SOON, || (replica.metric("publish_pending", &[]) == 0.0).then_some(()));
+    wait_until("everything is published", SOON, || replica.metric("publish_pending", &[]) == 0.0);
     // Each node in turn rejects the password that it accepted before.
     for node in nodes.iter() {
         node.cli(&["ACL", "SETUSER", "u", "resetpass", ">other"]);
         node.cli(&["CLIENT", "KILL", "USER", "u"]);
     }
-    eventually("it steps down", SOON, || (!replica.logged("stepped down").is_empty()).then_some(()));
-    eventually("every node rejects it", SOON, || (replica.logged("node has no vote").len() >= 3).then_some(()));
+    wait_until("it steps down", SOON, || !replica.logged("stepped down").is_empty());
+    wait_until("every node rejects it", SOON, || replica.logged("node has no vote").len() >= 3);
     for page in ["/leader", "/metrics", "/", "/readyz", "/healthz"] {
         outputs.check(page, &replica.get(page).unwrap().body);
     }

@@ -8,19 +8,20 @@ use std::process::Command;
 
 use test_support::{
     Certificates, Flavour, LogLine, Output, Port, Process, SOON, Server, ServerOptions, TempDir, binary, eventually,
-    run,
+    redleader, run,
 };
 
-/// Runs `redleader WORDS` with these environment variables until it exits.
-pub fn redleader(words: &[&str], env: &[(&str, &str)]) -> Output {
-    let mut command = Command::new(binary());
-    command.args(words).env("REDLEADER_CONTROL", "off").envs(env.iter().copied());
-    run("redleader", command, SOON)
+/// Runs a command that must not find another test's replica on the default control socket.
+pub fn without_control(words: &[&str], env: &[(&str, &str)]) -> Output {
+    redleader(words, &[&[("REDLEADER_CONTROL", "off")], env].concat())
 }
 
 /// Runs `wait --for quorum` without waiting, which succeeds if a quorum of nodes answers.
 pub fn quorum(words: &[&str], env: &[(&str, &str)]) -> Output {
-    redleader(&[&["wait", "--for", "quorum", "--lock", "job", "--timeout", "0s", "--ttl", "200s"], words].concat(), env)
+    without_control(
+        &[&["wait", "--for", "quorum", "--lock", "job", "--timeout", "0s", "--ttl", "200s"], words].concat(),
+        env,
+    )
 }
 
 fn path(path: &Path) -> &str {
@@ -55,21 +56,21 @@ fn an_error_in_a_node_list_is_reported_with_its_position() {
         ("redis://a:1 # first\n:6379", "2 must begin with redis://"),
     ] {
         let file = write(&directory, "nodes", text);
-        let in_file = redleader(&["status", "--lock", "job", "--redis-file", path(&file)], &[]);
+        let in_file = without_control(&["status", "--lock", "job", "--redis-file", path(&file)], &[]);
         assert_rejected(&in_file, &format!("--redis-file: line {message}"));
-        let in_variable = redleader(&["status", "--lock", "job"], &[("REDLEADER_REDIS", text)]);
+        let in_variable = without_control(&["status", "--lock", "job"], &[("REDLEADER_REDIS", text)]);
         assert_rejected(&in_variable, &format!("--redis: URL {message}"));
         assert!(!format!("{in_file:?}{in_variable:?}").contains("S3cr3t"), "{in_file:?}");
     }
     // Messages about the list name its flag.
     let file = write(&directory, "nodes", "redis://S3cr3t@127.0.0.1:1");
     let words = ["status", "--lock", "job", "--ttl", "100ms", "--redis-file", path(&file)];
-    let reported = redleader(&words, &[]).stderr;
+    let reported = without_control(&words, &[]).stderr;
     assert!(
         reported.starts_with("warning: --redis-file: the URL of 127.0.0.1:1 has a user name but no password"),
         "{reported}"
     );
-    let reported = redleader(&words, &[("REDLEADER_REDIS", "redis://S3cr3t@127.0.0.1:2")]).stderr;
+    let reported = without_control(&words, &[("REDLEADER_REDIS", "redis://S3cr3t@127.0.0.1:2")]).stderr;
     let places: Vec<&str> = reported.lines().filter_map(|line| line.split(": ").nth(1)).collect();
     assert_eq!(places, ["--redis", "--redis-file"], "{reported}");
     assert!(!reported.contains("S3cr3t"), "{reported}");
@@ -95,7 +96,7 @@ fn a_rejected_password_gets_a_hint_about_the_likely_mistake() {
     ] {
         let url = format!("redis://{in_url}{}", server.address());
         let env = [("REDLEADER_REDIS_PASSWORD", password), ("REDLEADER_REDIS", &url)];
-        let output = redleader(&["doctor", "--lock", "job", "--for", "0s", "--ttl", "200s"], &env);
+        let output = without_control(&["doctor", "--lock", "job", "--for", "0s", "--ttl", "200s"], &env);
         let text = output.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(
             text.contains("WRONGPASS") && text.contains(message) && !text.contains("S3cr3t"),
@@ -149,7 +150,7 @@ fn a_list_is_read_alike_by_flags_and_the_library() {
         "redis://127.0.0.1:1\u{200b}\r\n\u{feff}# second\r\u{feff}redis://127.0.0.1:2",
     ] {
         assert_eq!(redleader::Nodes::new([list]).unwrap().names(), ["127.0.0.1:1", "127.0.0.1:2"]);
-        let output = redleader(&["doctor", "--redis", list, "--next", list], &[]);
+        let output = without_control(&["doctor", "--redis", list, "--next", list], &[]);
         assert!(output.stderr.starts_with("--lock: ") && output.stderr.lines().count() == 1, "{output:?}");
     }
     assert_eq!(redleader::Nodes::new(["redis://:p,w@a"]).unwrap().names(), ["a:6379"]);
@@ -159,7 +160,7 @@ fn a_list_is_read_alike_by_flags_and_the_library() {
 #[test]
 fn a_trailing_carriage_return_is_stripped_from_a_hook() {
     let words = ["run", "--lock", "job", "--redis", "redis://127.0.0.1:1", "--listen", "off", "--control", "off"];
-    let output = redleader(&words, &[("REDLEADER_ON_ELECTED", "/no/such/hook\r")]);
+    let output = without_control(&words, &[("REDLEADER_ON_ELECTED", "/no/such/hook\r")]);
     assert!(output.stderr.contains("/no/such/hook: not found"), "{output:?}");
     assert!(
         diagnostics(&[("ON_ELECTED", "sh -c \u{201c}a b\u{201d}")]).contains("word 3 begins with a typographic quote")
@@ -239,7 +240,7 @@ fn every_command_warns_about_a_misspelt_env_var() {
         // Here the configuration is invalid, so there is no log.
         vec!["run"],
     ] {
-        let output = redleader(&words, &typos);
+        let output = without_control(&words, &typos);
         for ((typo, value), suggestion) in typos.iter().zip(suggestions) {
             let reported =
                 output.stderr.lines().filter(|line| line.contains(typo) && line.ends_with(suggestion)).count();
@@ -291,7 +292,7 @@ fn a_script_without_its_interpreter_is_rejected_at_startup() {
         std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
         let nodes = ["run", "--lock", "job", "--redis", "redis://127.0.0.1:1", "--listen", "off"];
         for (words, flag) in [(["--", path(&script)], "CMD "), (["--on-elected", path(&script)], "--on-elected ")] {
-            let output = redleader(&[&nodes[..], &words].concat(), &[]);
+            let output = without_control(&[&nodes[..], &words].concat(), &[]);
             assert_eq!(output.code, 127, "{output:?}");
             assert!(output.stderr.contains(flag) && output.stderr.contains(message), "{output:?}");
         }
@@ -310,16 +311,16 @@ fn an_ambiguous_lock_name_is_rejected_or_warned_about() {
         ("'job'", "--lock: is in quotes"),
         ("  ", "--lock: is empty"),
     ] {
-        assert_rejected(&redleader(&["run"], &[("REDLEADER_LOCK", name)]), message);
+        assert_rejected(&without_control(&["run"], &[("REDLEADER_LOCK", name)]), message);
     }
-    let output = redleader(&["status"], &[("REDLEADER_LOCK", "job # nightly")]);
+    let output = without_control(&["status"], &[("REDLEADER_LOCK", "job # nightly")]);
     assert!(output.stderr.contains("warning: --lock: the name contains ` #`"), "{output:?}");
 }
 
 #[test]
 fn a_systemd_specifier_in_a_lock_name_is_a_warning() {
     for (name, warns) in [("job-%i", true), ("job-%H", true), ("%n", true), ("top-5%", false), ("a%20b", false)] {
-        let output = redleader(&["status"], &[("REDLEADER_LOCK", name)]);
+        let output = without_control(&["status"], &[("REDLEADER_LOCK", name)]);
         assert_eq!(output.stderr.contains("warning: --lock: the name contains a specifier"), warns, "{output:?}");
     }
 }
@@ -327,7 +328,7 @@ fn a_systemd_specifier_in_a_lock_name_is_a_warning() {
 #[test]
 fn a_proxy_url_is_used_whole_or_rejected() {
     for rest in ["proxy:3128;", "proxy;", "proxy:", "proxy:0", "proxy:99999", "a,b:3128", "proxy:3128#old"] {
-        let output = redleader(&["run", "--kube-proxy", &format!("http://{rest}")], &[]);
+        let output = without_control(&["run", "--kube-proxy", &format!("http://{rest}")], &[]);
         assert_rejected(&output, "--kube-proxy: must be http://HOST:PORT");
     }
     for url in ["http://proxy", "HTTP://My_Proxy.example:3128/", "http://[::1]:3128"] {
@@ -387,9 +388,9 @@ fn a_list_of_nodes_can_be_written_in_many_ways() {
         format!("{},{b}\r\n/0\r\n{c}", a.replace("://", "://default\n:pw\n@")),
     ] {
         let file = write(&directory, "nodes", if text.contains('\r') { utf16(&text) } else { text.clone().into() });
-        let output = redleader(&[&status[..], &["--redis-file", path(&file)]].concat(), &[]);
+        let output = without_control(&[&status[..], &["--redis-file", path(&file)]].concat(), &[]);
         assert!(output.code <= 1 && all(&output), "{text:?}: {output:?}");
-        let output = redleader(&status, &[("REDLEADER_REDIS", &text)]);
+        let output = without_control(&status, &[("REDLEADER_REDIS", &text)]);
         assert!(output.code <= 1 && all(&output), "{text:?} in a variable: {output:?}");
     }
     for (text, message) in [
@@ -404,10 +405,13 @@ fn a_list_of_nodes_can_be_written_in_many_ways() {
         ("redis://h\nredis://\u{0}", "--redis-file: line 2 has a zero byte"),
     ] {
         let file = write(&directory, "nodes", text);
-        assert_rejected(&redleader(&["status", "--lock", "job", "--redis-file", path(&file)], &[]), message);
+        assert_rejected(&without_control(&["status", "--lock", "job", "--redis-file", path(&file)], &[]), message);
     }
     let file = write(&directory, "nodes", b"redis://h\n# caf\xe9\n");
-    assert_rejected(&redleader(&["status", "--lock", "job", "--redis-file", path(&file)], &[]), "line 2 is not UTF-8");
+    assert_rejected(
+        &without_control(&["status", "--lock", "job", "--redis-file", path(&file)], &[]),
+        "line 2 is not UTF-8",
+    );
 }
 
 /// Both the CA file and the client's certificate file may contain several certificates.
@@ -447,10 +451,10 @@ fn every_certificate_of_a_bundle_is_read() {
     for command in ["status", "run"] {
         let broken = write(&directory, "broken.pem", &our_ca[..our_ca.len() / 2]);
         let words = [command, "--lock", "job", "--redis", &url, "--redis-ca-file", path(&broken)];
-        assert_rejected(&redleader(&words, &[]), "--redis-ca-file: line 1: this section has no END line");
+        assert_rejected(&without_control(&words, &[]), "--redis-ca-file: line 1: this section has no END line");
         let words = [command, "--lock", "job", "--redis", &url, "--redis-ca-file", path(&ca)];
         let own = ["--redis-cert-file", path(&cert), "--redis-key-file", path(&other_key)];
-        let output = redleader(&[&words[..], &own].concat(), &[]);
+        let output = without_control(&[&words[..], &own].concat(), &[]);
         assert_rejected(&output, "--redis-key-file: the key belongs to no certificate in --redis-cert-file");
     }
 }
@@ -503,16 +507,18 @@ fn a_p521_key_is_reported_as_unsupported() {
     let words = ["status", "--lock", "job", "--redis", "rediss://localhost:1"];
     let own = ["--redis-cert-file", path(&cert), "--redis-key-file", path(&key)];
     assert_rejected(
-        &redleader(&[&words[..], &own].concat(), &[]),
+        &without_control(&[&words[..], &own].concat(), &[]),
         "--redis-key-file: line 1: this section is for P-521",
     );
-    let output = redleader(&[&words[..], &["--redis-ca-file", path(&cert)]].concat(), &[]);
+    let output = without_control(&[&words[..], &["--redis-ca-file", path(&cert)]].concat(), &[]);
     assert_rejected(&output, "--redis-ca-file: line 1: this section is for P-521");
     let server = server_with(&[cert, key], &certificates);
     let url = format!("rediss://localhost:{}", server.port());
     let ca = certificates.ca();
-    let output =
-        redleader(&["doctor", "--lock", "job", "--for", "0s", "--redis", &url, "--redis-ca-file", path(&ca)], &[]);
+    let output = without_control(
+        &["doctor", "--lock", "job", "--for", "0s", "--redis", &url, "--redis-ca-file", path(&ca)],
+        &[],
+    );
     assert!(output.stdout.contains("P-521"), "{output:?}");
 }
 
@@ -524,7 +530,7 @@ fn an_oversized_file_is_rejected_at_once() {
     for flag in ["--redis-file", "--redis-password-file", "--redis-ca-file"] {
         for file in [path(&large), "/dev/zero"] {
             let words = ["status", "--lock", "job", "--redis", "rediss://127.0.0.1:1", flag, file];
-            let output = redleader(&words, &[]);
+            let output = without_control(&words, &[]);
             assert_rejected(&output, &format!("{flag}: the file "));
         }
     }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use test_support::{
-    Certificates, FakeApiFault, FakeKubernetes, Output, Replica, ReplicaOptions, SOON, Servers, Tunnel, eventually,
-    pod_path, run, stays_true,
+    Certificates, FakeApiFault, FakeKubernetes, Replica, ReplicaOptions, SOON, Servers, Tunnel, eventually, pod_path,
+    redleader, run, stays_true, wait_until,
 };
 
 const TIMING: [&str; 4] = ["--ttl", "3s", "--node-timeout", "600ms"];
@@ -21,17 +21,6 @@ fn start(kubernetes: &FakeKubernetes, nodes: &Servers, lock: &str, pod: &str, fl
 
 fn is_published(replica: &Replica) -> bool {
     replica.metric("publish_pending", &[]) == 0.0
-}
-
-fn redleader(words: &[&str], env: &[(&str, &str)]) -> Output {
-    let mut command = Command::new(test_support::binary());
-    command.args(words).envs(env.iter().copied());
-    for variable in ["POD_NAME", "POD_NAMESPACE", "POD_UID", "KUBERNETES_SERVICE_HOST"] {
-        if env.iter().all(|(name, _)| *name != variable) {
-            command.env_remove(variable);
-        }
-    }
-    run("redleader", command, SOON)
 }
 
 /// Reported against another project: <https://github.com/hashicorp/vault-helm/issues/318>
@@ -93,9 +82,9 @@ fn missing_rbac_permissions_are_named_in_one_line_and_by_doctor_fake() {
                    (--kube-condition), create leases.coordination.k8s.io (--kube-lease), create events.events.k8s.io \
                    (--kube-events)";
     assert_eq!(line.text("reason"), missing);
-    eventually("each 403 is counted", SOON, || {
+    wait_until("each 403 is counted", SOON, || {
         let denied = |target| a.metric("publish_errors_total", &[("target", target), ("code", "403")]) > 0.0;
-        ["label", "condition", "lease", "event"].into_iter().all(denied).then_some(())
+        ["label", "condition", "lease", "event"].into_iter().all(denied)
     });
     assert!(a.leads());
 
@@ -122,9 +111,7 @@ fn missing_rbac_permissions_are_named_in_one_line_and_by_doctor_fake() {
     let findings = doctor(&flags);
     assert!(of(&findings, "kubernetes").is_some(), "{findings:?}");
     kubernetes.set_fault(FakeApiFault::Healthy);
-    eventually("everything is published once RBAC allows it", Duration::from_secs(60), || {
-        is_published(&a).then_some(())
-    });
+    wait_until("everything is published once RBAC allows it", Duration::from_secs(60), || is_published(&a));
 }
 
 /// Takes all 16 combinations of publishers through a handover. Each uses exactly the permissions that its Role grants.
@@ -169,10 +156,10 @@ fn each_publisher_combination_uses_exactly_the_permissions_that_it_needs_fake() 
         });
         assert_eq!(leader.0.command(&["resign", "--for", "60s"]).code, 0);
         leader.1.wait_elected(1, SOON);
-        eventually("the handover is published", SOON, || (is_published(a) && is_published(b)).then_some(()));
+        wait_until("the handover is published", SOON, || is_published(a) && is_published(b));
         // The last request is the new leader's read of the old leader's pod.
         let used = || kubernetes.used_permissions(&["a", "b"]);
-        eventually("all permissions are used", SOON, || (used().len() >= permissions.len()).then_some(()));
+        wait_until("all permissions are used", SOON, || used().len() >= permissions.len());
         assert_eq!(used().iter().map(String::as_str).collect::<BTreeSet<&str>>(), *permissions, "{flags:?}");
         let denied = kubernetes.asked_from(0).into_iter().filter(|asked| asked.status == 403).count();
         assert_eq!(denied, 0, "{flags:?}");
@@ -187,11 +174,11 @@ fn a_rotated_token_causes_no_error_and_a_rejected_one_causes_one_warning_fake() 
     let flags = ["--kube-label", "--kube-condition", "--kube-events", "--kube-deletion-cost", "--kube-lease", "web"];
     let a = start(&kubernetes, &nodes, "rotated", "a", &flags);
     a.wait_elected(1, SOON);
-    eventually("it is published", SOON, || is_published(&a).then_some(()));
+    wait_until("it is published", SOON, || is_published(&a));
     kubernetes.rotate_token("second-t0ken", true);
     assert_eq!(a.command(&["resign", "--for", "100ms"]).code, 0);
     a.wait_elected(2, SOON);
-    eventually("everything is published", SOON, || is_published(&a).then_some(()));
+    wait_until("everything is published", SOON, || is_published(&a));
     assert_eq!(a.metric("publish_errors_total", &[("code", "401")]), 0.0);
     assert!(kubernetes.asked_from(0).iter().any(|asked| asked.token == "second-t0ken"));
 
@@ -202,15 +189,15 @@ fn a_rotated_token_causes_no_error_and_a_rejected_one_causes_one_warning_fake() 
     kubernetes.rotate_token("third-t0ken", false);
     assert_eq!(a.command(&["resign", "--for", "100ms"]).code, 0);
     a.wait_elected(3, SOON);
-    eventually("each publisher is rejected", SOON, || {
+    wait_until("each publisher is rejected", SOON, || {
         let is_rejected = |target| a.metric("publish_errors_total", &[("target", target), ("code", "401")]) > 0.0;
-        ["label", "condition", "deletion-cost", "lease", "event"].into_iter().all(is_rejected).then_some(())
+        ["label", "condition", "deletion-cost", "lease", "event"].into_iter().all(is_rejected)
     });
     let line = a.wait_for_message("the API server refuses the token; retrying", 1, SOON);
     assert!(line.text("reason").contains("401"), "{line:?}");
     assert_eq!(warnings(), before + 1);
     kubernetes.rotate_token("third-t0ken", true);
-    eventually("everything is published", SOON, || is_published(&a).then_some(()));
+    wait_until("everything is published", SOON, || is_published(&a));
 }
 
 /// Reported against another project: <https://github.com/kube-rs/kube/issues/1003>
@@ -240,7 +227,7 @@ fn certificates_of_every_kind_work_or_are_named_fake() {
         let a = options.env("KUBERNETES_SERVICE_HOST", host).start();
         a.wait_elected(1, SOON);
         if works {
-            eventually("it is published", SOON, || (kubernetes.role(name) == "leader").then_some(()));
+            wait_until("it is published", SOON, || kubernetes.role(name) == "leader");
             continue;
         }
         let line = a.wait_for_message("cannot publish; retrying", 1, SOON);
@@ -258,7 +245,7 @@ fn an_api_server_on_ipv6_works_fake() {
     let kubernetes = FakeKubernetes::start_with(&certs, (certs.server_cert(), certs.server_key()), true);
     let a = start(&kubernetes, &nodes, "ipv6", "a", &["--kube-label"]);
     a.wait_elected(1, SOON);
-    eventually("it is published", SOON, || (kubernetes.role("a") == "leader").then_some(()));
+    wait_until("it is published", SOON, || kubernetes.role("a") == "leader");
     assert_eq!(kubernetes.host_and_port()[0], "::1");
 }
 
@@ -280,7 +267,7 @@ fn only_the_proxy_flag_is_used_and_proxy_env_vars_are_ignored_fake() {
         replica
     };
     let _direct = replica("proxy-direct", "direct", &[]);
-    eventually("it connects directly", SOON, || (kubernetes.role("direct") == "leader").then_some(()));
+    wait_until("it connects directly", SOON, || kubernetes.role("direct") == "leader");
 
     let dead = replica("proxy-dead", "dead", &["--kube-proxy", "http://127.0.0.1:9"]);
     let line = dead.wait_for_message("cannot publish; retrying", 1, SOON);
@@ -289,7 +276,7 @@ fn only_the_proxy_flag_is_used_and_proxy_env_vars_are_ignored_fake() {
 
     let tunnel = Tunnel::start("127.0.0.1");
     let _through = replica("proxy-through", "through", &["--kube-proxy", &tunnel.url]);
-    eventually("it connects through the proxy", SOON, || (kubernetes.role("through") == "leader").then_some(()));
+    wait_until("it connects through the proxy", SOON, || kubernetes.role("through") == "leader");
     assert!(kubernetes.asked_from(0).iter().any(|asked| asked.path == pod_path("through")));
     assert!(tunnel.served() > 0);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use test_support::{
     Checker, FakeApiFault, FakeKubernetes, Replica, SOON, Servers, boot_ms, eventually, figure, let_time_pass,
-    longest_stall, measure_stalls, percentile, stays_true,
+    longest_stall, measure_stalls, percentile, stays_true, wait_until,
 };
 
 /// The recovery time after an outage: one request, the longest backoff, and a margin for a busy host.
@@ -44,7 +44,7 @@ fn leadership_is_unaffected_by_an_api_that_hangs_throttles_or_is_down_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "outage", "a", &ALL_PUBLISHERS);
     a.wait_elected(1, SOON);
-    eventually("everything is published", SOON, || is_published(&a).then_some(()));
+    wait_until("everything is published", SOON, || is_published(&a));
 
     measure_stalls();
     let began = boot_ms();
@@ -81,8 +81,8 @@ fn leadership_is_unaffected_by_an_api_that_hangs_throttles_or_is_down_fake() {
 
     kubernetes.set_fault(FakeApiFault::Healthy);
     let back = boot_ms();
-    eventually("the right state is published afterwards", RECOVERY, || {
-        (is_published(&a) && kubernetes.role("a") == "leader").then_some(())
+    wait_until("the right state is published afterwards", RECOVERY, || {
+        is_published(&a) && kubernetes.role("a") == "leader"
     });
     figure("from API server recovery to the correct label (fake)", &format!("{} ms", boot_ms() - back));
 }
@@ -105,7 +105,7 @@ fn every_request_respects_retry_after_fake() {
     figure("from a 429 with Retry-After: 6 to the next request (fake)", &format!("{pause} ms"));
     assert!(pause >= u64::from(RETRY_AFTER) * 1000, "{:?}", times());
     kubernetes.set_fault(FakeApiFault::Healthy);
-    eventually("everything is published", Duration::from_secs(40), || is_published(&a).then_some(()));
+    wait_until("everything is published", Duration::from_secs(40), || is_published(&a));
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn the_latest_state_wins_under_hangs_of_ten_seconds_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "latest", "a", &ALL_PUBLISHERS[..2]);
     a.wait_elected(1, SOON);
-    eventually("everything is published", SOON, || is_published(&a).then_some(()));
+    wait_until("everything is published", SOON, || is_published(&a));
     // The server applies every request at once, and answers too late.
     kubernetes.set_fault(FakeApiFault::Slow(Duration::from_secs(10)));
     let before = kubernetes.count();
@@ -131,7 +131,7 @@ fn the_latest_state_wins_under_hangs_of_ten_seconds_fake() {
         .collect();
     assert!(labels.len() <= 11, "{labels:?}");
     kubernetes.set_fault(FakeApiFault::Healthy);
-    eventually("the latest state is published", RECOVERY, || is_published(&a).then_some(()));
+    wait_until("the latest state is published", RECOVERY, || is_published(&a));
     let (annotated, message) = (token.to_string(), format!("leads with token {token}"));
     let is_right = || {
         kubernetes.role("a") == "leader"
@@ -149,25 +149,25 @@ fn a_partitioned_leader_is_cleared_by_its_successor_and_gets_no_traffic_fake() {
     let a = start(&kubernetes, &nodes, "partition", "a", &ALL_PUBLISHERS);
     a.wait_elected(1, SOON);
     let b = start(&kubernetes, &nodes, "partition", "b", &ALL_PUBLISHERS);
-    eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
-    eventually("everything is published", SOON, || (is_published(&a) && is_published(&b)).then_some(()));
+    wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
+    wait_until("everything is published", SOON, || is_published(&a) && is_published(&b));
     assert_eq!((routez(&a), routez(&b)), (200, 200));
 
     kubernetes.partition("a");
     assert_eq!(a.command(&["resign", "--for", "60s"]).code, 0);
     b.wait_elected(1, SOON);
     assert_eq!(routez(&a), 503, "its pod may still be labelled");
-    eventually("the successor clears its label", SOON, || {
-        (kubernetes.role("a") == "standby" && kubernetes.role("b") == "leader").then_some(())
+    wait_until("the successor clears its label", SOON, || {
+        kubernetes.role("a") == "standby" && kubernetes.role("b") == "leader"
     });
     assert_eq!(a.metric("publish_pending", &[("target", "label")]), 1.0);
-    eventually("it retries", SOON, || {
-        (a.metric("publish_errors_total", &[("target", "label"), ("code", "timeout")]) >= 2.0).then_some(())
+    wait_until("it retries", SOON, || {
+        a.metric("publish_errors_total", &[("target", "label"), ("code", "timeout")]) >= 2.0
     });
     assert_eq!((routez(&a), routez(&b)), (503, 200));
 
     kubernetes.reconnect();
-    eventually("it publishes its own state again", RECOVERY, || (is_published(&a) && routez(&a) == 200).then_some(()));
+    wait_until("it publishes its own state again", RECOVERY, || is_published(&a) && routez(&a) == 200);
     let condition = kubernetes.condition("a", "redleader.dev/leader");
     assert_eq!((condition["status"].as_str(), condition["reason"].as_str()), (Some("False"), Some("Resign")));
     assert_eq!(kubernetes.role("b"), "leader");
@@ -180,19 +180,17 @@ fn a_step_down_is_published_after_twenty_errors_in_a_row_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "errors", "a", &ALL_PUBLISHERS[..1]);
     a.wait_elected(1, SOON);
-    eventually("it is published", SOON, || is_published(&a).then_some(()));
+    wait_until("it is published", SOON, || is_published(&a));
     for (n, status) in [(1, 409), (2, 429), (3, 500), (4, 503)] {
         kubernetes.set_fault(FakeApiFault::Status(status, None));
         assert_eq!(a.command(&["resign", "--for", "1500ms"]).code, 0);
         let code = if status >= 500 { "5xx".to_owned() } else { status.to_string() };
         let failures = || a.metric("publish_errors_total", &[("target", "label"), ("code", &code)]);
         let known = failures();
-        eventually("publishing fails four times", SOON, || (failures() >= known + 4.0).then_some(()));
+        wait_until("publishing fails four times", SOON, || failures() >= known + 4.0);
         kubernetes.set_fault(FakeApiFault::Healthy);
         a.wait_elected(n + 1, SOON);
-        eventually("it is published", RECOVERY, || {
-            (is_published(&a) && kubernetes.role("a") == "leader").then_some(())
-        });
+        wait_until("it is published", RECOVERY, || is_published(&a) && kubernetes.role("a") == "leader");
     }
 }
 
@@ -204,23 +202,21 @@ fn a_label_that_is_set_late_is_corrected_without_a_watch_and_routes_nothing_fake
     kubernetes.deny("watch pods");
     let a = start(&kubernetes, &nodes, "late", "a", &ALL_PUBLISHERS[..1]);
     a.wait_elected(1, SOON);
-    eventually("it is published", SOON, || is_published(&a).then_some(()));
+    wait_until("it is published", SOON, || is_published(&a));
     assert_eq!(a.command(&["resign", "--for", "1s"]).code, 0);
-    eventually("it is published", SOON, || (kubernetes.role("a") == "standby").then_some(()));
+    wait_until("it is published", SOON, || kubernetes.role("a") == "standby");
     kubernetes.set_fault(FakeApiFault::Late(Duration::from_secs(3)));
     let before = kubernetes.count();
     a.wait_elected(2, SOON);
-    eventually("the label is sent", SOON, || {
-        kubernetes.asked_from(before).iter().any(|asked| asked.method == "PATCH").then_some(())
-    });
+    wait_until("the label is sent", SOON, || kubernetes.asked_from(before).iter().any(|asked| asked.method == "PATCH"));
     kubernetes.set_fault(FakeApiFault::Healthy);
     assert_eq!(a.command(&["resign", "--for", "60s"]).code, 0);
     // The server sets the label of the last leadership only now.
-    eventually("the old label is set", SOON, || (kubernetes.role("a") == "leader").then_some(()));
-    eventually("the label is corrected", SOON, || {
+    wait_until("the old label is set", SOON, || kubernetes.role("a") == "leader");
+    wait_until("the label is corrected", SOON, || {
         let is_labelled = kubernetes.role("a") == "leader";
         assert!(!is_labelled || routez(&a) == 503 || kubernetes.role("a") != "leader", "a standby receives traffic");
-        (!is_labelled && routez(&a) == 200).then_some(())
+        !is_labelled && routez(&a) == 200
     });
 }
 
@@ -231,16 +227,16 @@ fn a_silently_dropped_connection_is_replaced_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "dropped", "a", &ALL_PUBLISHERS[..1]);
     a.wait_elected(1, SOON);
-    eventually("it is published", SOON, || is_published(&a).then_some(()));
+    wait_until("it is published", SOON, || is_published(&a));
     kubernetes.freeze_connections();
     let began = boot_ms();
     assert_eq!(a.command(&["resign", "--for", "60s"]).code, 0);
-    eventually("the label is right", SOON, || (kubernetes.role("a") == "standby").then_some(()));
+    wait_until("the label is right", SOON, || kubernetes.role("a") == "standby");
     figure("from a step-down on a dead connection to the right label (fake)", &format!("{} ms", boot_ms() - began));
     // The watch had a dead connection as well.
     let edit = |pod: &mut serde_json::Value| pod["metadata"]["labels"]["redleader.dev/role"] = "leader".into();
     kubernetes.edit(&test_support::pod_path("a"), edit);
-    eventually("the watch sees external changes again", SOON, || (kubernetes.role("a") == "standby").then_some(()));
+    wait_until("the watch sees external changes again", SOON, || kubernetes.role("a") == "standby");
 }
 
 #[test]
@@ -251,8 +247,8 @@ fn an_api_that_hangs_delays_no_release_and_no_exit_beyond_its_bound_fake() {
     let a = start(&kubernetes, &nodes, "exit", "a", &ALL_PUBLISHERS);
     a.wait_elected(1, SOON);
     let b = start(&kubernetes, &nodes, "exit", "b", &[]);
-    eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
-    eventually("everything is published", SOON, || is_published(&a).then_some(()));
+    wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
+    wait_until("everything is published", SOON, || is_published(&a));
     kubernetes.set_fault(FakeApiFault::Hang);
     let began = boot_ms();
     a.term();
@@ -280,19 +276,19 @@ fn routez_is_503_while_a_standby_may_be_labelled_fake() {
     assert_eq!(routez(&leader), 200, "nothing is published");
     kubernetes.set_fault(FakeApiFault::Hang);
     let a = start(&kubernetes, &nodes, "routez", "a", &ALL_PUBLISHERS[..1]);
-    eventually("it sees the holder", SOON, || (a.leader_json()["holder"] == "leader").then_some(()));
+    wait_until("it sees the holder", SOON, || a.leader_json()["holder"] == "leader");
     // An earlier run of its container may have left the label.
     stays_true("/routez returns 503", Duration::from_secs(1), || routez(&a) == 503);
     let body = a.get("/routez").unwrap().body;
     assert_eq!(body, "the pod may be labelled as the leader; standby: held by leader\n");
     kubernetes.set_fault(FakeApiFault::Healthy);
-    eventually("/routez returns 200", RECOVERY, || (routez(&a) == 200).then_some(()));
+    wait_until("/routez returns 200", RECOVERY, || routez(&a) == 200);
     assert_eq!(kubernetes.role("a"), "standby");
     kubernetes.edit(&test_support::pod_path("a"), |pod| {
         pod["metadata"]["labels"]["redleader.dev/role"] = "leader".into();
     });
-    eventually("a label that somebody else set is corrected", SOON, || {
-        (kubernetes.role("a") == "standby" && routez(&a) == 200).then_some(())
+    wait_until("a label that somebody else set is corrected", SOON, || {
+        kubernetes.role("a") == "standby" && routez(&a) == 200
     });
     leader.term();
     a.wait_elected(1, SOON);
@@ -309,12 +305,12 @@ fn routez_is_503_until_a_quorum_has_answered_once_fake() {
     nodes.iter().skip(1).for_each(test_support::Server::stop);
     let labelled = start(&kubernetes, &nodes, "first-quorum", "a", &["--kube-label", "--quarantine=1h"]);
     let unlabelled = start(&kubernetes, &nodes, "first-quorum", "b", &["--quarantine=1h"]);
-    eventually("the label is published", SOON, || (kubernetes.role("a") == "standby").then_some(()));
+    wait_until("the label is published", SOON, || kubernetes.role("a") == "standby");
     stays_true("/routez returns 503", Duration::from_secs(1), || routez(&labelled) == 503);
     assert_eq!(routez(&unlabelled), 200);
 
     nodes[1].cont();
-    eventually("a quorum in quarantine is enough", SOON, || (routez(&labelled) == 200).then_some(()));
+    wait_until("a quorum in quarantine is enough", SOON, || routez(&labelled) == 200);
 
     nodes[1].stop();
     eventually("the quorum is lost", RECOVERY, || (labelled.get("/healthz").ok()?.status == 503).then_some(()));

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use test_support::{
     FakeKubernetes, Replica, ReplicaOptions, SOON, Servers, boot_ms, eventually, figure, lease_path, let_time_pass,
-    pod_path, stays_true,
+    pod_path, stays_true, wait_until,
 };
 
 /// Long enough for a busy host.
@@ -43,10 +43,10 @@ fn everything_is_published_and_a_steady_state_sends_nothing_fake() {
     let a = start(&kubernetes, &nodes, "steady", "a", &ALL_PUBLISHERS);
     let token = a.wait_elected(1, SOON).number("token").unwrap();
     let b = start(&kubernetes, &nodes, "steady", "b", &ALL_PUBLISHERS);
-    eventually("everything is published", SOON, || (is_published(&a) && is_published(&b)).then_some(()));
-    eventually("both have checked their permissions", SOON, || {
+    wait_until("everything is published", SOON, || is_published(&a) && is_published(&b));
+    wait_until("both have checked their permissions", SOON, || {
         let checked = |replica: &Replica| !replica.logged("the service account may do all that is needed").is_empty();
-        (checked(&a) && checked(&b)).then_some(())
+        checked(&a) && checked(&b)
     });
 
     let pod_a = kubernetes.pod("a");
@@ -84,10 +84,9 @@ fn everything_is_published_and_a_steady_state_sends_nothing_fake() {
     let before = kubernetes.count();
     assert_eq!(a.command(&["resign", "--for", "60s"]).code, 0);
     let next = b.wait_elected(1, SOON).number("token").unwrap();
-    eventually("the handover is published", SOON, || {
+    wait_until("the handover is published", SOON, || {
         let is_done = is_published(&a) && is_published(&b) && kubernetes.role("a") == "standby";
-        (is_done && kubernetes.role("b") == "leader" && kubernetes.lease("web")["spec"]["holderIdentity"] == "b")
-            .then_some(())
+        is_done && kubernetes.role("b") == "leader" && kubernetes.lease("web")["spec"]["holderIdentity"] == "b"
     });
     let sent = kubernetes.asked_from(before).len();
     figure("requests to the Kubernetes API for one handover, all publishers on (fake)", &sent.to_string());
@@ -114,12 +113,10 @@ fn a_foreign_deletion_cost_is_preserved_fake() {
     kubernetes.add_pod("a");
     set_cost(json!({COST: "-5"}));
     let a = kubernetes.replica("cost", "a", &nodes.urls(), &[&TIMING[..], &ALL_PUBLISHERS].concat()).start();
-    eventually("it leads, and has published that", SOON, || {
-        (kubernetes.role("a") == "leader" && is_published(&a)).then_some(())
-    });
+    wait_until("it leads, and has published that", SOON, || kubernetes.role("a") == "leader" && is_published(&a));
     assert_eq!(annotation(&kubernetes, "a", COST), "-5");
     set_cost(json!({}));
-    eventually("the leader has its own cost", SOON, || (annotation(&kubernetes, "a", COST) == "1000").then_some(()));
+    wait_until("the leader has its own cost", SOON, || annotation(&kubernetes, "a", COST) == "1000");
 }
 
 /// Reported against another project: <https://github.com/sgl-project/rbg/pull/324>
@@ -129,13 +126,13 @@ fn foreign_fields_are_preserved_and_edits_of_our_fields_are_reverted_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "edits", "a", &ALL_PUBLISHERS);
     a.wait_elected(1, SOON);
-    eventually("everything is published", SOON, || is_published(&a).then_some(()));
+    wait_until("everything is published", SOON, || is_published(&a));
     let mut worst = 0;
     let mut assert_reverted = |what: &str, edit: &dyn Fn(&mut Json), is_right: &dyn Fn() -> bool| {
-        eventually("the pod is correct before the edit", SOON, || is_right().then_some(()));
+        wait_until("the pod is correct before the edit", SOON, is_right);
         let began = boot_ms();
         kubernetes.edit(&pod_path("a"), edit);
-        eventually(what, SOON, || is_right().then_some(()));
+        wait_until(what, SOON, is_right);
         worst = worst.max(boot_ms() - began);
     };
     let is_leader = || kubernetes.role("a") == "leader";
@@ -165,9 +162,9 @@ fn foreign_fields_are_preserved_and_edits_of_our_fields_are_reverted_fake() {
         assert_eq!(a.command(&["resign", "--for", "100ms"]).code, 0);
         a.wait_elected(flip + 1, SOON);
     }
-    eventually("the last flip is published", SOON, || {
+    wait_until("the last flip is published", SOON, || {
         let is_true = kubernetes.condition("a", "redleader.dev/leader")["status"] == "True";
-        (is_published(&a) && is_true && is_leader()).then_some(())
+        is_published(&a) && is_true && is_leader()
     });
     assert_eq!(kubernetes.condition("a", "other")["message"], "10");
     assert_eq!(kubernetes.condition("a", "Ready")["status"], "True");
@@ -185,14 +182,14 @@ fn the_label_of_a_dead_leader_is_cleared_by_its_successor_fake() {
     let a = start(&kubernetes, &nodes, "dead-leader", "a", &ALL_PUBLISHERS);
     let token = a.wait_elected(1, SOON).number("token").unwrap();
     let b = start(&kubernetes, &nodes, "dead-leader", "b", &ALL_PUBLISHERS);
-    eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
-    eventually("everything is published", SOON, || (is_published(&a) && is_published(&b)).then_some(()));
+    wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
+    wait_until("everything is published", SOON, || is_published(&a) && is_published(&b));
 
     let killed = a.kill9();
     b.wait_elected(1, SOON);
-    eventually("the dead leader's label and condition are cleared", SOON, || {
+    wait_until("the dead leader's label and condition are cleared", SOON, || {
         let is_cleared = kubernetes.condition("a", "redleader.dev/leader")["reason"] == "Displaced";
-        (kubernetes.role("a") == "standby" && is_cleared).then_some(())
+        kubernetes.role("a") == "standby" && is_cleared
     });
     figure("from kill -9 of the leader to its label cleared, ttl 3 s (fake)", &format!("{} ms", boot_ms() - killed));
     assert_eq!(annotation(&kubernetes, "a", COST), Json::Null);
@@ -208,8 +205,8 @@ fn only_a_pod_with_a_smaller_token_is_cleared_fake() {
     let a = start(&kubernetes, &nodes, "smaller", "a", &ALL_PUBLISHERS[..2]);
     a.wait_elected(1, SOON);
     let b = start(&kubernetes, &nodes, "smaller", "b", &ALL_PUBLISHERS[..2]);
-    eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
-    eventually("everything is published", SOON, || (is_published(&a) && is_published(&b)).then_some(()));
+    wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
+    wait_until("everything is published", SOON, || is_published(&a) && is_published(&b));
     a.kill9();
     // Meanwhile its pod has the token of a later leadership.
     let later = 9_000_000_000_000_000_u64;
@@ -220,7 +217,7 @@ fn only_a_pod_with_a_smaller_token_is_cleared_fake() {
         ]);
     });
     b.wait_elected(1, SOON);
-    eventually("b has checked its predecessor", SOON, || is_published(&b).then_some(()));
+    wait_until("b has checked its predecessor", SOON, || is_published(&b));
     let asked = kubernetes.asked_from(0);
     assert!(asked.iter().any(|asked| asked.pod == "b" && asked.method == "GET" && asked.path == pod_path("a")));
     let touched =
@@ -235,14 +232,14 @@ fn another_pod_of_the_same_name_is_left_alone_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "same-name", "a", &ALL_PUBLISHERS[..1]);
     a.wait_elected(1, SOON);
-    eventually("it is published", SOON, || (kubernetes.role("a") == "leader").then_some(()));
+    wait_until("it is published", SOON, || kubernetes.role("a") == "leader");
     kubernetes.edit(&pod_path("a"), |pod| {
         pod["metadata"]["uid"] = json!("another");
         pod["metadata"]["labels"] = json!({"redleader.dev/role": "leader"});
     });
     assert_eq!(a.command(&["resign", "--for", "60s"]).code, 0);
-    eventually("the patch is rejected with 422", SOON, || {
-        (a.metric("publish_errors_total", &[("target", "label"), ("code", "422")]) > 0.0).then_some(())
+    wait_until("the patch is rejected with 422", SOON, || {
+        a.metric("publish_errors_total", &[("target", "label"), ("code", "422")]) > 0.0
     });
     assert_eq!(kubernetes.role("a"), "leader");
     assert_eq!(a.metric("publish_pending", &[("target", "label")]), 1.0);
@@ -254,7 +251,7 @@ fn a_loss_is_an_event_of_its_own_with_reason_and_token_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "loss", "a", &["--kube-events"]);
     let first = a.wait_elected(1, SOON).number("token").unwrap();
-    eventually("it is published", SOON, || (events(&kubernetes, "a").len() == 1).then_some(()));
+    wait_until("it is published", SOON, || events(&kubernetes, "a").len() == 1);
     a.stop();
     let_time_pass("the leadership expires while the process is stopped", Duration::from_millis(4000));
     a.cont();
@@ -379,15 +376,15 @@ fn equal_identities_are_warned_of_where_the_lease_shows_them_fake() {
         |uid| kubernetes.in_pod(uid, ReplicaOptions::new("same-identity", "host", &nodes.urls()).args(args(uid)));
     let a = options("uid-1").start();
     a.wait_elected(1, SOON);
-    eventually("it is published", SOON, || is_published(&a).then_some(()));
+    wait_until("it is published", SOON, || is_published(&a));
     let b = options("uid-2").start();
-    eventually("b sees that a holds the lock", SOON, || (b.leader_json()["holder"] == "host").then_some(()));
+    wait_until("b sees that a holds the lock", SOON, || b.leader_json()["holder"] == "host");
     assert!(!b.leads(), "the same identity is not the same owner");
     a.kill9();
     b.wait_elected(1, SOON);
     b.wait_for_message("identities are not unique", 1, SOON);
-    eventually("the Lease names the other pod", SOON, || {
-        (kubernetes.lease("web")["metadata"]["annotations"]["redleader.dev/pod-uid"] == "uid-2").then_some(())
+    wait_until("the Lease names the other pod", SOON, || {
+        kubernetes.lease("web")["metadata"]["annotations"]["redleader.dev/pod-uid"] == "uid-2"
     });
 }
 
@@ -406,7 +403,7 @@ fn no_secret_is_published_or_logged_fake() {
     let args = [&TIMING[..], &ALL_PUBLISHERS, &["--log-level", "trace"]].concat();
     let a = kubernetes.replica("job", "a", &urls, &args).env("REDLEADER_REDIS_PASSWORD", "p@ss/w:rd#S3cr3t").start();
     a.wait_elected(1, SOON);
-    eventually("everything is published", SOON, || is_published(&a).then_some(()));
+    wait_until("everything is published", SOON, || is_published(&a));
     a.term();
     assert_eq!(a.wait_exit(SOON), 0);
     let published: Vec<Json> = kubernetes.asked_from(0).into_iter().map(|asked| asked.body).collect();
@@ -423,8 +420,8 @@ fn no_secret_is_published_or_logged_fake() {
 fn the_final_state_is_published_on_sigterm_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "end", "a", &ALL_PUBLISHERS);
-    eventually("the Lease names it", SOON, || (kubernetes.lease("web")["spec"]["holderIdentity"] == "a").then_some(()));
-    eventually("everything is published", SOON, || is_published(&a).then_some(()));
+    wait_until("the Lease names it", SOON, || kubernetes.lease("web")["spec"]["holderIdentity"] == "a");
+    wait_until("everything is published", SOON, || is_published(&a));
     let began = boot_ms();
     a.term();
     assert_eq!(a.wait_exit(SOON), 0);
@@ -449,7 +446,7 @@ fn two_leaders_under_one_lease_are_both_warned_fake() {
             let args = ["--ttl", "500ms", "--node-timeout", "100ms", "--kube-lease", "web"];
             let replica = kubernetes.replica("apart", pod, &[url], &args).start();
             replica.wait_elected(1, SOON);
-            eventually("it is published", SOON, || is_published(&replica).then_some(()));
+            wait_until("it is published", SOON, || is_published(&replica));
             replica
         })
         .collect();
@@ -463,6 +460,6 @@ fn two_leaders_under_one_lease_are_both_warned_fake() {
     });
     leaders[1].term();
     assert_eq!(leaders[1].wait_exit(SOON), 0);
-    eventually("list_mismatch returns to 0", SOON, || (leaders[0].metric("list_mismatch", &[]) == 0.0).then_some(()));
+    wait_until("list_mismatch returns to 0", SOON, || leaders[0].metric("list_mismatch", &[]) == 0.0);
     assert_eq!(leaders[0].logged("lists differ").len(), 1);
 }

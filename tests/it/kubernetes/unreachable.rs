@@ -5,7 +5,7 @@ use std::net::TcpListener;
 
 use serde_json::{Value, json};
 
-use test_support::{Checker, FakeKubernetes, LONG, Replica, SLOW, Servers, eventually, pod_path};
+use test_support::{Checker, FakeKubernetes, LONG, Replica, SLOW, Servers, pod_path, wait_until};
 
 fn start(kubernetes: &FakeKubernetes, nodes: &Servers, pod: &str, flags: &[&str], edit: fn(&mut Value)) -> Replica {
     kubernetes.add_pod(pod);
@@ -36,7 +36,7 @@ fn a_leader_finds_a_deletion_that_its_watch_has_missed_and_skips_an_unfit_standb
     // In an election, the unfit and the suspect replica go after one with a lower priority.
     let c = start(&kubernetes, &nodes, "c", &["--priority=low"], |_| {});
     c.wait_for_holder(&b, SLOW);
-    eventually("all replicas have subscribed", SLOW, || (nodes.listening("reachable") == [4]).then_some(()));
+    wait_until("all replicas have subscribed", SLOW, || nodes.listening("reachable") == [4]);
     b.term();
     c.wait_elected(1, SLOW);
     assert!(copy.logged("elected").is_empty() && a.logged("elected").len() == 1);

@@ -14,7 +14,7 @@ use redleader_core::kind::Kind;
 use test_support::wait::be_slow;
 use test_support::{
     Checker, Mode, Proxy, ReplicaOptions, SLOW, Server, Servers, Term, Track, assert_safe, boot_ms, eventually, figure,
-    let_time_pass, stays_true,
+    let_time_pass, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(1);
@@ -53,9 +53,7 @@ fn elections_and_locks_of_a_process_share_their_connections() {
         }
     });
     for node in nodes.iter() {
-        eventually("one connection for requests, one for Pub/Sub", SLOW, || {
-            (clients(node) == before + 2).then_some(())
-        });
+        wait_until("one connection for requests, one for Pub/Sub", SLOW, || clients(node) == before + 2);
     }
     let (last, others) = electors.split_last().unwrap();
     block_on(async {
@@ -66,7 +64,7 @@ fn elections_and_locks_of_a_process_share_their_connections() {
         last.shutdown().await.unwrap();
     });
     drop(redsync);
-    eventually("no connection is left", SLOW, || nodes.iter().all(|node| clients(node) == before).then_some(()));
+    wait_until("no connection is left", SLOW, || nodes.iter().all(|node| clients(node) == before));
 }
 
 /// A record of when each piece of work ran.
@@ -139,7 +137,7 @@ fn two_electors_and_a_sidecar_never_work_at_one_time() {
             2 => assert_eq!(sidecar.command(&["resign", "--for", "500ms"]).code, 0),
             at => block_on(electors[at].resign(Duration::from_millis(500))).unwrap(),
         }
-        eventually("the leader has stepped down", SLOW, || (leader() != Some(who)).then_some(()));
+        wait_until("the leader has stepped down", SLOW, || leader() != Some(who));
     }
     for elector in &electors {
         block_on(elector.shutdown()).unwrap();
@@ -162,7 +160,7 @@ fn a_standby_names_the_leader_which_finishes_its_unit_of_work_before_it_hands_ov
     let nodes = Servers::start(1);
     let start = |who| Elector::builder("units", nodes.urls()).identity(who).ttl(TTL * 2).start().unwrap();
     let leader = start("leader");
-    eventually("it leads", SLOW, || leader.is_leading().then_some(()));
+    wait_until("it leads", SLOW, || leader.is_leading());
     let standby = start("standby");
     let watch = standby.watch();
     let other_leader = || watch.leadership().holder(watch.now())?.owner.identity().map(str::to_owned);
@@ -184,7 +182,7 @@ fn a_standby_names_the_leader_which_finishes_its_unit_of_work_before_it_hands_ov
         leader.shutdown().await.unwrap();
     });
     assert_eq!(*steps.lock().unwrap(), ["begun", "finished"]);
-    eventually("the standby leads", SLOW, || standby.is_leading().then_some(()));
+    wait_until("the standby leads", SLOW, || standby.is_leading());
 }
 
 #[test]
@@ -202,11 +200,11 @@ fn work_of_a_partitioned_elector_is_dropped_before_the_deadline_and_restarts_lat
             proxy.set(Mode::Blackhole);
         }
         let mut deadline = 0;
-        eventually("the work is dropped", SLOW, || {
+        wait_until("the work is dropped", SLOW, || {
             if let Some(belief) = &watch.leadership().belief {
                 deadline = belief.deadline.as_millis();
             }
-            work_log.running().is_none().then_some(())
+            work_log.running().is_none()
         });
         let end = work_log.terms()[0].end.unwrap();
         figure(
@@ -231,7 +229,7 @@ fn work_that_panics_or_is_dropped_or_ends_gives_the_lock_to_another_at_once() {
     let (first, second) = (start("ends", "first", &nodes.urls()), start("ends", "second", &nodes.urls()));
     // An elector also campaigns while nobody calls `lead`, so a cooldown keeps it from winning again.
     let start_cooldown = |elector: &Elector| {
-        eventually("it has stepped down by itself", SLOW, || (!elector.is_leading()).then_some(()));
+        wait_until("it has stepped down by itself", SLOW, || !elector.is_leading());
         block_on(elector.resign(Duration::from_secs(2))).unwrap();
     };
     // An elector in cooldown does not compete with the other one.
@@ -290,11 +288,11 @@ fn an_elector_whose_work_is_gone_leaves_the_lock_to_one_that_has_work() {
     let nodes = Servers::start(3);
     let idle = start("idle", "idle", &nodes.urls());
     block_on(idle.lead(|_| async {})).unwrap();
-    eventually("it has stepped down", SLOW, || (!idle.is_leading()).then_some(()));
-    eventually("alone, it still leads", SLOW, || idle.is_leading().then_some(()));
+    wait_until("it has stepped down", SLOW, || !idle.is_leading());
+    wait_until("alone, it still leads", SLOW, || idle.is_leading());
     // By priority, this one would lose every time.
     let busy = Elector::builder("idle", nodes.urls()).ttl(TTL).priority(Priority::Low).start().unwrap();
-    eventually("the other elector sees the holder", SLOW, || busy.status().contains("held by idle").then_some(()));
+    wait_until("the other elector sees the holder", SLOW, || busy.status().contains("held by idle"));
     block_on(idle.resign(Duration::ZERO)).unwrap();
     block_on(busy.lead(|_| async {})).unwrap();
 }
@@ -307,8 +305,8 @@ fn an_elector_whose_work_has_ended_yields_to_one_that_starts_later() {
     block_on(idle.lead(|_| async {})).unwrap();
     // More than once, because a preference that is applied once would pass the first round.
     for _ in 0..2 {
-        eventually("it has stepped down", SLOW, || (!idle.is_leading()).then_some(()));
-        eventually("alone, it leads", SLOW, || idle.is_leading().then_some(()));
+        wait_until("it has stepped down", SLOW, || !idle.is_leading());
+        wait_until("alone, it leads", SLOW, || idle.is_leading());
     }
     let busy = start("later", "busy", &nodes.urls());
     block_on(busy.lead(|_| async {})).unwrap();
@@ -320,7 +318,7 @@ fn an_elector_without_work_can_be_watched_and_releases_on_drop() {
     let nodes = Servers::start(3);
     let elector = start("dropped", "e", &nodes.urls());
     let watch = elector.watch();
-    eventually("it leads without work", SLOW, || elector.is_leading().then_some(()));
+    wait_until("it leads without work", SLOW, || elector.is_leading());
     let token = watch.leadership().belief.as_ref().unwrap().token;
     // There is no work to wait for.
     block_on(elector.resign(Duration::from_millis(10))).unwrap();
@@ -330,7 +328,7 @@ fn an_elector_without_work_can_be_watched_and_releases_on_drop() {
     assert!(elector.metrics().contains("redleader_is_leader{lock=\"dropped\"} 1\n"));
     let began = boot_ms();
     drop(elector);
-    eventually("the keys are gone", SLOW, || nodes.values("dropped").iter().all(Option::is_none).then_some(()));
+    wait_until("the keys are gone", SLOW, || nodes.values("dropped").iter().all(Option::is_none));
     let took = boot_ms() - began;
     figure("Elector", &format!("dropped while leading: released after {took} ms"));
     assert!(!watch.is_leading());
@@ -368,10 +366,10 @@ fn the_elector_with_the_higher_priority_wins_a_free_lock() {
     let leaders: Vec<Elector> = (0..LOCKS).map(|lock| start(lock, Priority::Medium)).collect();
     let mut wins = 0;
     for (lock, leader) in leaders.iter().enumerate() {
-        eventually("the first elector leads", SLOW, || leader.is_leading().then_some(()));
+        wait_until("the first elector leads", SLOW, || leader.is_leading());
         let standbys = [Priority::Low, Priority::High].map(|priority| start(lock, priority));
         let knows_leader = |standby: &Elector| standby.leader().as_deref() == Some("Medium");
-        eventually("the standbys know the leader", SLOW, || standbys.iter().all(knows_leader).then_some(()));
+        wait_until("the standbys know the leader", SLOW, || standbys.iter().all(knows_leader));
         block_on(leader.shutdown()).unwrap();
         wins += eventually("a standby leads", SLOW, || standbys.iter().position(Elector::is_leading));
     }
@@ -387,7 +385,7 @@ fn an_elector_hands_over_to_a_named_one_whatever_its_priority() {
         let timing = TimingConfig::with_ttl(TTL * 4);
         Elector::builder("named", nodes.urls()).identity(who).timing(timing).priority(priority).start().unwrap()
     };
-    let leads = |elector: &Elector| eventually("it leads", SLOW, || elector.is_leading().then_some(()));
+    let leads = |elector: &Elector| wait_until("it leads", SLOW, || elector.is_leading());
     // A busy host can use up the priority delay, so `high` starts alone and gets the lock back by name.
     let high = &start("high", Priority::High);
     leads(high);
@@ -395,17 +393,17 @@ fn an_elector_hands_over_to_a_named_one_whatever_its_priority() {
     let low = &start("low", Priority::Low);
     for (rank, elector) in [high, medium, low].into_iter().enumerate() {
         let sample = format!("redleader_higher_priorities{{lock=\"named\"}} {rank}\n");
-        eventually("it has its priority", SLOW, || elector.metrics().contains(&sample).then_some(()));
+        wait_until("it has its priority", SLOW, || elector.metrics().contains(&sample));
     }
     for turn in 0..10 {
         let known = |elector: &&Elector| elector.watch().leadership().holder(clock::now()).is_some();
-        eventually("the others know the leader", SLOW, || [medium, low].iter().all(known).then_some(()));
+        wait_until("the others know the leader", SLOW, || [medium, low].iter().all(known));
         let to = ["medium", "low"][turn % 2];
         block_on(high.resign_to(to, Duration::from_millis(50))).unwrap();
         leads([medium, low][turn % 2]);
-        eventually("it knows the leader, and campaigns again", SLOW, || {
+        wait_until("it knows the leader, and campaigns again", SLOW, || {
             let leadership = high.watch().leadership();
-            leadership.holder(clock::now()).is_some_and(|holder| holder.owner.identity() == Some(to)).then_some(())
+            leadership.holder(clock::now()).is_some_and(|holder| holder.owner.identity() == Some(to))
         });
         let_time_pass("the cooldown ends", Duration::from_millis(50));
         block_on([medium, low][turn % 2].resign_to("high", Duration::from_millis(50))).unwrap();
@@ -458,13 +456,13 @@ fn a_lost_node_is_logged_once_and_not_for_each_lock() {
     let mut nodes = Servers::start(3);
     let electors: Vec<Elector> =
         (0..ELECTIONS).map(|number| start(&format!("logged-{number}"), "a", &nodes.urls())).collect();
-    eventually("all lead", SLOW, || electors.iter().all(Elector::is_leading).then_some(()));
+    wait_until("all lead", SLOW, || electors.iter().all(Elector::is_leading));
     let lost = nodes[2].address();
     // On a busy host the node may have had timeouts before.
     LOG.lock().unwrap().clear();
     nodes[2].kill();
     let knows = |elector: &Elector| elector.watch().leadership().nodes[2].error == Some(Kind::Connect);
-    eventually("all electors see the node error", SLOW, || electors.iter().all(knows).then_some(()));
+    wait_until("all electors see the node error", SLOW, || electors.iter().all(knows));
     let log = String::from_utf8(LOG.lock().unwrap().clone()).unwrap();
     let lines: Vec<&str> =
         log.lines().filter(|line| line.contains("node has no vote") && line.contains(&lost)).collect();

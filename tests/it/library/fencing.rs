@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use test_support::locker::example;
 use test_support::{
     Flavour, LONG, Port, Postgres, Process, Server, ServerOptions, Servers, assert_safe, boot_ms, eventually, figure,
-    get,
+    get, wait_until,
 };
 
 /// The time between a leader's decision and its write, in seconds. It is long enough to stop the process in between.
@@ -27,16 +27,16 @@ fn printed_tokens(process: &Process, words: &str) -> Vec<u64> {
 /// stored balance and token.
 fn late_write_is_rejected(name: &str, writer: impl Fn(&str) -> Command, state: impl Fn() -> (i64, u64)) {
     let a = Process::start("a", writer("a"));
-    eventually("a has written", LONG, || (!printed_tokens(&a, "written").is_empty()).then_some(()));
+    wait_until("a has written", LONG, || !printed_tokens(&a, "written").is_empty());
     // Stop `a` after it has decided to write, and before it writes.
     let count = printed_tokens(&a, "thinking").len();
-    eventually("a prepares another write", LONG, || (printed_tokens(&a, "thinking").len() > count).then_some(()));
+    wait_until("a prepares another write", LONG, || printed_tokens(&a, "thinking").len() > count);
     a.signal(Signal::STOP);
     let (written, stopped) = (printed_tokens(&a, "written").len(), boot_ms());
     let old = *printed_tokens(&a, "thinking").last().unwrap();
     // If `b` started earlier, it could take over during a stall of the host, and `a` would never prepare that write.
     let b = Process::start("b", writer("b"));
-    eventually("b has written", LONG, || (!printed_tokens(&b, "written").is_empty()).then_some(()));
+    wait_until("b has written", LONG, || !printed_tokens(&b, "written").is_empty());
     let new = printed_tokens(&b, "written")[0];
     assert_safe!(new > old, "token {new} came after {old}");
     // Stop `b`, so that any further change comes from `a`.
@@ -105,7 +105,7 @@ fn a_late_write_over_http_is_rejected() {
     let mut serve = example("fencing_http");
     serve.args(["serve", &port.address()]);
     let service = Process::start("service", serve);
-    eventually("it serves", LONG, || service.stdout().iter().any(|line| line.text == "serving").then_some(()));
+    wait_until("it serves", LONG, || service.stdout().iter().any(|line| line.text == "serving"));
     let writer = |who: &str| {
         let mut command = example("fencing_http");
         command.args([
@@ -135,13 +135,13 @@ fn the_example_of_an_elector_hands_over() {
         Process::start(who, command)
     };
     let a = start("a");
-    eventually("a works", LONG, || (!printed_tokens(&a, "working").is_empty()).then_some(()));
+    wait_until("a works", LONG, || !printed_tokens(&a, "working").is_empty());
     let b = start("b");
-    eventually("b has started", LONG, || (!b.stdout().is_empty()).then_some(()));
+    wait_until("b has started", LONG, || !b.stdout().is_empty());
     a.signal(Signal::INT);
     assert_eq!(a.wait_exit(LONG), 0);
     assert_eq!(printed_tokens(&a, "stopped"), printed_tokens(&a, "leading"));
-    eventually("b works", LONG, || (!printed_tokens(&b, "working").is_empty()).then_some(()));
+    wait_until("b works", LONG, || !printed_tokens(&b, "working").is_empty());
     let (old, new) = (printed_tokens(&a, "leading"), printed_tokens(&b, "leading"));
     assert_safe!(new > old, "tokens {new:?} came after {old:?}");
     b.signal(Signal::INT);

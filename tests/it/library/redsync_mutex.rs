@@ -6,12 +6,12 @@ use redleader::redsync::{Loss, MutexError, Options, Redsync, SetupError};
 
 use test_support::locker::{PATIENCE, connected, example, ms, poll_once, pttls, summarise, three_nodes, timed, wait};
 use test_support::{
-    Data, Direction, Mode, Proxy, Servers, assert_safe, boot_ms, eventually, let_time_pass, run, stays_true,
+    Data, Direction, Mode, Proxy, Servers, assert_safe, boot_ms, let_time_pass, run, stays_true, wait_until,
 };
 
 #[track_caller]
 fn wait_until_free(servers: &Servers, key: &str, what: &str) {
-    eventually(what, ms(5000), || (servers.values(key) == [None, None, None]).then_some(()));
+    wait_until(what, ms(5000), || servers.values(key) == [None, None, None]);
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn a_dropped_lock_leaves_no_key_behind() {
     // Drop after the lock is acquired, but before the caller has seen the result.
     let mut mutex = redsync.mutex("job").with(options.clone());
     let is_ready = poll_once(mutex.lock(), || {
-        eventually("it is locked", ms(5000), || servers.values("job").iter().all(Option::is_some).then_some(()));
+        wait_until("it is locked", ms(5000), || servers.values("job").iter().all(Option::is_some));
         stays_true("the attempt has ended", ms(100), || servers.values("job").iter().all(Option::is_some));
     });
     if is_ready {
@@ -177,13 +177,11 @@ fn a_dropped_lock_leaves_no_key_behind() {
         }
     });
     // The key exists and its owner was dropped, so the release follows at once.
-    eventually("the reachable node's key is deleted", ms(2000), || {
-        (servers[0].cli(&["EXISTS", "job"]).int() == Some(0)).then_some(())
-    });
+    wait_until("the reachable node's key is deleted", ms(2000), || servers[0].cli(&["EXISTS", "job"]).int() == Some(0));
     for proxy in &proxies[1..] {
         proxy.set(Mode::Pass);
-        eventually("the stalled node gets the SET", ms(5000), || {
-            proxy.seen().iter().any(|seen| seen.name == "SET" && seen.has("job")).then_some(())
+        wait_until("the stalled node gets the SET", ms(5000), || {
+            proxy.seen().iter().any(|seen| seen.name == "SET" && seen.has("job"))
         });
     }
     wait_until_free(&servers, "job", "the release follows the late acquire");
@@ -232,15 +230,15 @@ fn a_late_acquire_and_its_release_are_executed_in_order() {
     let mut mutex = redsync.mutex("job").with(options);
     wait(mutex.lock()).unwrap();
     let value = mutex.value().unwrap().to_owned();
-    eventually("all nodes are reached", ms(3000), || (servers.holding("job", &value) == 3).then_some(()));
+    wait_until("all nodes are reached", ms(3000), || servers.holding("job", &value) == 3);
     wait(mutex.unlock()).unwrap();
     let held: Vec<_> = proxies.iter().map(|proxy| proxy.hold(Direction::Request, b"SET")).collect();
     assert_eq!(summarise(wait(mutex.try_lock()), &redsync), "nodes 0timeout 1timeout 2timeout");
     for hold in held {
         hold.release();
     }
-    eventually("the acquires have arrived", ms(3000), || {
-        proxies.iter().all(|proxy| proxy.seen().iter().filter(|seen| seen.name == "SET").count() == 2).then_some(())
+    wait_until("the acquires have arrived", ms(3000), || {
+        proxies.iter().all(|proxy| proxy.seen().iter().filter(|seen| seen.name == "SET").count() == 2)
     });
     wait_until_free(&servers, "job", "the releases follow the acquires");
     stays_true("no key appears later", ms(300), || servers.values("job") == [None, None, None]);
@@ -332,11 +330,11 @@ fn a_holder_survives_the_loss_of_a_node_and_uses_it_again_later() {
     servers[2].start_again(Data::Lost);
     // After it reconnects, the third node gets requests again.
     let mut mutex = redsync.mutex("job");
-    eventually("all three are locked", PATIENCE, || {
+    wait_until("all three are locked", PATIENCE, || {
         wait(mutex.lock()).unwrap();
         let held = servers.holding("job", mutex.value().unwrap());
         wait(mutex.unlock()).unwrap();
-        (held == 3).then_some(())
+        held == 3
     });
 }
 
@@ -357,7 +355,7 @@ fn when_the_last_lock_is_gone_its_keys_are_cleaned_up_and_its_connections_close(
         let clients = servers[index].cli(&["CLIENT", "LIST", "TYPE", "NORMAL"]).text();
         clients.lines().filter(|client| client.contains("addr=127.0.0.1:")).count()
     };
-    eventually("the connections close", ms(5000), || (0..3).all(|index| connections(index) == 0).then_some(()));
+    wait_until("the connections close", ms(5000), || (0..3).all(|index| connections(index) == 0));
     for server in servers.iter() {
         assert_eq!(server.cli(&["DBSIZE"]).int(), Some(0));
     }

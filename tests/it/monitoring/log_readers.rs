@@ -17,7 +17,7 @@ use test_support::witness::{
 };
 use test_support::{
     LONG, Replica, ReplicaOptions, Rng, Servers, assert_safe, binary, boot_ms, eventually, figure, let_time_pass,
-    mutant_binary, scale, stays_true,
+    mutant_binary, scale, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(2);
@@ -142,7 +142,7 @@ impl<'a> Fleet<'a> {
                 signal(pid, if fault == Fault::KillWatchdog { Signal::KILL } else { Signal::STOP });
                 // Nothing is guaranteed if the wrapper fails before this: docs/guides/process-wrapper.md,
                 // "Limits".
-                eventually("the wrapper reaps the watchdog", LONG, || (!exists(pid)).then_some(()));
+                wait_until("the wrapper reaps the watchdog", LONG, || !exists(pid));
             }
             Fault::TermStorm => {
                 (0..rng.between(2, 20)).for_each(|_| replica.term());
@@ -249,9 +249,9 @@ fn dropped_lines_are_counted_and_reported_once_the_log_is_read() {
     let settings = ["--ttl", "1s", "--node-timeout", "20ms", "--renew-every", "20ms", "--log-level", "trace"];
     let options = ReplicaOptions::new(&lock, "a", &nodes.urls()).args(settings);
     let replica = stderr.redirect(options, &binary()).start();
-    eventually("it leads", LONG, || replica.leads().then_some(()));
+    wait_until("it leads", LONG, || replica.leads());
     let dropped = || replica.metric("log_lines_dropped_total", &[]);
-    eventually("lines are dropped", LONG, || (dropped() > 0.0).then_some(()));
+    wait_until("lines are dropped", LONG, || dropped() > 0.0);
     stays_true("it keeps leading for longer than its TTL", Duration::from_millis(1200), || replica.leads());
     let mut bound = None;
     let reported = stderr.read_until("the log reports the missing lines", LONG, |line| {
@@ -264,7 +264,7 @@ fn dropped_lines_are_counted_and_reported_once_the_log_is_read() {
     let signalled_at = boot_ms();
     replica.term();
     assert_eq!(ended_within(&replica, signalled_at, bound.expect("the bound is logged at startup")), Some(0));
-    eventually("the lock is released", LONG, || (nodes.values(&lock) == [None]).then_some(()));
+    wait_until("the lock is released", LONG, || nodes.values(&lock) == [None]);
 }
 
 /// The watchdog runs in the background of a terminal that stops background processes when they write.
@@ -283,7 +283,7 @@ fn a_terminal_that_stops_background_output_keeps_no_job_alive() {
     // Without the wrapper the watchdog would have no job control, and the terminal would not stop it.
     signal(wrapper.0, Signal::STOP);
     let stopped = boot_ms();
-    eventually("the job is dead", TTL * 5, || (!exists(job)).then_some(()));
+    wait_until("the job is dead", TTL * 5, || !exists(job));
     figure("tostop", &format!("the job was dead {} ms after its wrapper was stopped", boot_ms() - stopped));
 }
 
@@ -305,5 +305,5 @@ fn a_panic_ends_job_and_process_although_the_log_is_not_read() {
     eventually("the process has ended", LONG, || replica.process().ended().map(|(status, _)| status.code()))
         .filter(|code| *code == 70)
         .expect("exit code 70 after a panic");
-    eventually("the job and the watchdog exit", LONG, || (!exists(job) && !exists(watchdog_pid)).then_some(()));
+    wait_until("the job and the watchdog exit", LONG, || !exists(job) && !exists(watchdog_pid));
 }

@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 use crate::monitoring::dashboards::RULES;
 use test_support::{
     Checker, Port, Prometheus, Replica, ReplicaOptions, SLOW, Servers, TempDir, boot_ms, eventually, figure,
-    let_time_pass,
+    let_time_pass, wait_until,
 };
 
 const SCRAPE: Duration = Duration::from_millis(200);
@@ -86,9 +86,9 @@ fn queries_agree_with_the_logs_after_a_handover_and_a_crash() {
     };
     let agrees = |replica: &Replica| {
         let expected = Some((replica.address(), replica.identity().to_owned()));
-        eventually("Prometheus reports the holder", SLOW, || (holder(&prometheus) == expected).then_some(()));
+        wait_until("Prometheus reports the holder", SLOW, || holder(&prometheus) == expected);
     };
-    eventually("Prometheus scrapes all three", SLOW, || (prometheus.value("sum(up)") == Some(3.0)).then_some(()));
+    wait_until("Prometheus scrapes all three", SLOW, || prometheus.value("sum(up)") == Some(3.0));
     assert!(
         replicas.iter().all(|replica| replica.logged("elected").is_empty()),
         "a replica was elected before the first scrape"

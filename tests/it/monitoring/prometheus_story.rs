@@ -19,7 +19,7 @@ use serde_json::Value as Json;
 use crate::monitoring::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS, expanded, list};
 use grafana::{DAY, HOUR, Range, View, WEEK, last_value, panel, points, reading, shows_state};
 use test_support::{
-    Mode, Prometheus, Proxy, Released, Replica, ReplicaOptions, Servers, binary, eventually, selection, sum,
+    Mode, Prometheus, Proxy, Released, Replica, ReplicaOptions, Servers, binary, eventually, selection, sum, wait_until,
 };
 use week::{END, OLD_OUTAGE, Snapshot};
 
@@ -141,15 +141,15 @@ fn run_outage(released: Option<&ReleasedFiles>) -> [Snapshot; 3] {
     let fixture = Fixture::start(released);
     let rules = [RULES].into_iter().chain(released.map(|released| released.rules.as_str()));
     let servers: Vec<Prometheus> = rules.map(|rules| fixture.start_prometheus(rules)).collect();
-    eventually("app-0 leads", PATIENCE, || {
+    wait_until("app-0 leads", PATIENCE, || {
         if fixture.replicas[1].leads() {
             fixture.replicas[1].command(&["resign", "--for", "5s"]);
         }
-        fixture.replicas[0].leads().then_some(())
+        fixture.replicas[0].leads()
     });
     let before = fixture.snapshot(&["app-0", "jobs-0", "backup-0", "ci-0", "ci-1"], &[]);
-    eventually("the rules record all locks", PATIENCE, || {
-        servers.iter().all(|server| server.query("namespace_lock:redleader_led:timestamp").len() == 4).then_some(())
+    wait_until("the rules record all locks", PATIENCE, || {
+        servers.iter().all(|server| server.query("namespace_lock:redleader_led:timestamp").len() == 4)
     });
     fixture.replicas[2].kill9();
     fixture.proxies.iter().for_each(|proxy| proxy.set(Mode::Refuse));
@@ -169,7 +169,7 @@ fn check_alerts(prometheus: &Prometheus) {
         "warning: backup.daily has no quorum of Redis nodes",
     ]);
     let mut last = BTreeSet::new();
-    eventually("the expected alerts fire", PATIENCE, || {
+    wait_until("the expected alerts fire", PATIENCE, || {
         let alerts = prometheus.api("/api/v1/alerts");
         let of_locks = list(&alerts["alerts"]).filter(|alert| alert["labels"]["lock"].is_string());
         // Extends really are late on a busy host.
@@ -182,7 +182,7 @@ fn check_alerts(prometheus: &Prometheus) {
             println!("alerts: {found:?}");
             last = found;
         }
-        last.iter().eq(&expected).then_some(())
+        last.iter().eq(&expected)
     });
     for rule in prometheus.api("/api/v1/rules")["groups"][0]["rules"].as_array().unwrap() {
         assert!(rule["health"] == "ok" && !rule.to_string().contains("error expanding"), "{rule}");

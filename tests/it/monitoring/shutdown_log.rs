@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use test_support::{
     Flavour, Mode, Proxy, Replica, ReplicaOptions, SOON, Server, ServerOptions, Servers, ShiftedClock, boot_ms,
-    eventually, let_time_pass,
+    eventually, let_time_pass, wait_until,
 };
 
 fn start(lock: &str, who: &str, urls: &[String], ttl: &str) -> Replica {
@@ -29,7 +29,7 @@ fn a_release_that_reaches_nobody_is_reported() {
     let a = start("partitioned", "a", &urls, "3s");
     a.wait_elected(1, SOON);
     let extended = || a.metric("extend_attempts_total", &[("outcome", "ok")]);
-    eventually("it extends", SOON, || (extended() >= 1.0).then_some(()));
+    wait_until("it extends", SOON, || extended() >= 1.0);
     paths.iter().for_each(|path| path.set(Mode::Refuse));
     a.term();
     assert_eq!(a.wait_exit(SOON), 0);
@@ -80,7 +80,7 @@ fn frozen_clocks_are_logged_once_and_the_healthy_node_is_not_blamed() {
     clocks[..2].iter().for_each(|clock| clock.set(0, -1_000_000));
     let is_logged =
         |server: &Server| a.logged("clock stepped").iter().any(|line| line.text("node") == server.address());
-    eventually("both clocks are logged", SOON, || servers[..2].iter().all(is_logged).then_some(()));
+    wait_until("both clocks are logged", SOON, || servers[..2].iter().all(is_logged));
     let_time_pass("the clocks stay frozen for several quarantines", Duration::from_secs(5));
     assert_eq!(a.logged("clock stepped").len(), 2, "{:#?}", warnings(&a));
     // On a busy host, requests to any node may time out.
@@ -107,15 +107,14 @@ fn the_gap_before_an_election_is_the_whole_time_without_a_leader() {
             .filter(|_| alone.leads() && second.connect().is_ok())
             .find(is_known)
     });
-    eventually("the node has cached the extend script", SOON, || {
-        (leader.metric("extend_attempts_total", &[("outcome", "ok")]) > 0.0).then_some(())
+    wait_until("the node has cached the extend script", SOON, || {
+        leader.metric("extend_attempts_total", &[("outcome", "ok")]) > 0.0
     });
     servers[0].stop();
-    eventually("both step down", SOON, || {
+    wait_until("both step down", SOON, || {
         [&alone, leader]
             .iter()
             .all(|replica| replica.logged("stepped down").len() == replica.logged("elected").len() && !replica.leads())
-            .then_some(())
     });
     leader.kill9();
     let ended = boot_ms();
@@ -149,14 +148,14 @@ fn a_node_that_may_evict_the_lock_is_logged_once_and_a_change_is_noticed() {
     let connects = || {
         a.optional_metric("node_command_duration_seconds_count", &[("op", "connect"), ("node", &servers[1].address())])
     };
-    eventually("all nodes are up", SOON, || (a.metric("node_up", &[]) == 3.0).then_some(()));
+    wait_until("all nodes are up", SOON, || a.metric("node_up", &[]) == 3.0);
     // A new connection finds the same policy again.
     servers[1].cli(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]);
-    eventually("the replica reconnects", SOON, || (connects() > Some(1.0)).then_some(()));
+    wait_until("the replica reconnects", SOON, || connects() > Some(1.0));
     servers[1].cli(&["CONFIG", "SET", "maxmemory-policy", "noeviction"]);
     servers[2].cli(&["CONFIG", "SET", "maxmemory", "100mb", "maxmemory-policy", "volatile-ttl"]);
     let evicts = |node: usize| a.metric("node_eviction_policy_bad", &[("node", &servers[node].address())]);
-    eventually("both changes are noticed", SOON, || ((evicts(1), evicts(2)) == (0.0, 1.0)).then_some(()));
+    wait_until("both changes are noticed", SOON, || (evicts(1), evicts(2)) == (0.0, 1.0));
     assert_eq!(a.wait_for_message("node may evict the lock", 2, SOON).text("node"), servers[2].address());
 }
 
@@ -172,6 +171,6 @@ fn a_replica_that_wins_stops_reporting_the_list_of_its_predecessor() {
     new.wait_for_message("lists differ", 1, SOON);
     old.kill9();
     servers[1].cont();
-    eventually("it leads", SOON, || new.leads().then_some(()));
+    wait_until("it leads", SOON, || new.leads());
     assert_eq!(new.metric("list_mismatch", &[]), 0.0);
 }

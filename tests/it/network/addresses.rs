@@ -3,7 +3,7 @@
 
 use test_support::locker::ms;
 use test_support::{
-    Checker, Flavour, Proxy, Replica, SOON, Server, ServerOptions, Servers, Timers, eventually, figure, stays_true,
+    Checker, Flavour, Proxy, Replica, SOON, Server, ServerOptions, Servers, Timers, figure, stays_true, wait_until,
     with_timers,
 };
 
@@ -27,7 +27,7 @@ impl Fixture {
         a.wait_elected(1, SOON);
         let b = start("b");
         let fixture = Self { servers, proxies, a, b };
-        eventually("b sees a as the holder", SOON, || (fixture.b.leader_json()["holder"] == "a").then_some(()));
+        wait_until("b sees a as the holder", SOON, || fixture.b.leader_json()["holder"] == "a");
         fixture.wait_vote(0, "granted");
         fixture
     }
@@ -41,17 +41,17 @@ impl Fixture {
     }
 
     fn wait_vote(&self, node: usize, vote: &str) {
-        eventually(&format!("the vote of node {node} is {vote}"), SOON, || (self.vote(node) == vote).then_some(()));
+        wait_until(&format!("the vote of node {node} is {vote}"), SOON, || self.vote(node) == vote);
     }
 
     /// Redirects an address, and asserts that its vote is suspended for a quarantine while the leader stays.
     fn redirect(&self, node: usize, to: &str) {
         let token = self.a.leader_json()["token"].clone();
         self.proxies[node].redirect(to);
-        eventually("the node is in quarantine", SOON, || (self.quarantine_ms(node) > 0).then_some(()));
-        eventually("the node votes again", SOON, || {
+        wait_until("the node is in quarantine", SOON, || self.quarantine_ms(node) > 0);
+        wait_until("the node votes again", SOON, || {
             assert!(self.a.leads(), "one node of three ended the leadership");
-            (self.quarantine_ms(node) == 0 && self.vote(node) == "granted").then_some(())
+            self.quarantine_ms(node) == 0 && self.vote(node) == "granted"
         });
         assert_eq!(self.a.leader_json()["token"], token);
         assert!(self.b.logged("elected").is_empty());
@@ -74,7 +74,7 @@ fn a_replica_that_is_promoted_at_a_nodes_address_waits_a_quarantine() {
         primary.cli(&["CONFIG", "SET", "repl-diskless-sync-delay", "0"]);
         let replica = Server::start(Flavour::Redis70, ServerOptions::new());
         replica.cli(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
-        eventually("the replica has synced", SOON, || (!replica.cli(&["GET", LOCK]).is_nil()).then_some(()));
+        wait_until("the replica has synced", SOON, || !replica.cli(&["GET", LOCK]).is_nil());
         primary.stop();
         replica.cli(&["REPLICAOF", "NO", "ONE"]);
         fixture.redirect(0, &replica.address());
@@ -120,9 +120,7 @@ fn a_name_that_comes_to_mean_another_node_gives_no_second_vote() {
             !fixture.a.leads() && !fixture.b.leads()
         });
         fixture.servers[2].cont();
-        eventually("there is a leader", SOON, || {
-            [&fixture.a, &fixture.b].into_iter().any(Replica::leads).then_some(())
-        });
+        wait_until("there is a leader", SOON, || [&fixture.a, &fixture.b].into_iter().any(Replica::leads));
         let report = Checker::check_replicas([&fixture.a, &fixture.b]);
         figure("two names for one server", &report.to_string());
     });

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use test_support::{
-    Replica, ReplicaOptions, SLOW, Server, Servers, eventually, figure, let_time_pass, resp::Client, scale,
+    Replica, ReplicaOptions, SLOW, Server, Servers, eventually, figure, let_time_pass, resp::Client, scale, wait_until,
 };
 
 const LOCK: &str = "job";
@@ -129,7 +129,7 @@ fn a_node_without_connections_left_is_a_failed_vote_with_its_reason() {
     let alive = |replica: &Replica| replica.get("/livez").is_ok_and(|response| response.status == 200);
     assert!(replicas.iter().all(alive));
     drop(other_clients);
-    eventually("a replica leads again", SLOW, || replicas.iter().any(Replica::leads).then_some(()));
+    wait_until("a replica leads again", SLOW, || replicas.iter().any(Replica::leads));
     for client in &mut harness {
         client.call(&["CONFIG", "SET", "maxclients", "1000"]).expect("the process is running");
     }

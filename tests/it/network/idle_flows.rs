@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use test_support::{Direction, Flavour, Proxy, ReplicaOptions, Server, ServerOptions, Servers, eventually, stays_true};
+use test_support::{
+    Direction, Flavour, Proxy, ReplicaOptions, Server, ServerOptions, Servers, eventually, stays_true, wait_until,
+};
 
 const PATIENCE: Duration = Duration::from_secs(15);
 const LOCK: &str = "job";
@@ -36,14 +38,14 @@ fn a_server_that_closes_idle_connections_causes_no_error() {
     let urls: Vec<String> = servers.iter().map(Server::url).collect();
     // The replica does one lock check, and then sends nothing until the quarantine is over.
     let waiting = ReplicaOptions::new(LOCK, "a", &urls).args(["--ttl", "60s"]).start();
-    eventually("all nodes have answered", PATIENCE, || (waiting.metric("node_up", &[]) == 3.0).then_some(()));
+    wait_until("all nodes have answered", PATIENCE, || waiting.metric("node_up", &[]) == 3.0);
     let newest_client = |server: &Server| {
         let clients = server.cli(&["CLIENT", "LIST", "TYPE", "normal"]).text();
         clients.lines().filter(|line| line.contains(" addr=127.0.0.1")).filter_map(client_id).max()
     };
     let before: Vec<Option<u64>> = servers.iter().map(newest_client).collect();
-    eventually("the replica reconnects to each server", PATIENCE, || {
-        servers.iter().zip(&before).all(|(server, before)| newest_client(server) > *before).then_some(())
+    wait_until("the replica reconnects to each server", PATIENCE, || {
+        servers.iter().zip(&before).all(|(server, before)| newest_client(server) > *before)
     });
     assert_eq!(waiting.logged("node has no vote").len(), 0, "{:?}", waiting.logged("node has no vote"));
     stays_true("no node is down", Duration::from_secs(1), || waiting.metric("node_up", &[]) == 3.0);

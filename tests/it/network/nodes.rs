@@ -10,7 +10,7 @@ use redleader_core::reply::{Kind, NodeEvent, Outcome, RunId, Verdict};
 use crate::lock_client::{LockClient, acquire, lock_check, settings};
 use test_support::{
     AT_ONCE, Answer, Call, Certificates, Data, Fake, Flavour, Proxy, ReplicaOptions, Server, ServerOptions, TempDir,
-    eventually, resp, stays_true,
+    resp, stays_true, wait_until,
 };
 
 const RUN: &str = "0123456789abcdef0123456789abcdef01234567";
@@ -83,7 +83,7 @@ fn database_numbers_unix_sockets_and_ipv6_addresses_work() {
         (format!("redis://localhost:{}/6", server.port()), "6"),
     ] {
         let mut lock_client = LockClient::connected("job", settings(&url));
-        eventually("the quarantine ends", AT_ONCE, || (!lock_client.answer(lock_check()).quarantined).then_some(()));
+        wait_until("the quarantine ends", AT_ONCE, || !lock_client.answer(lock_check()).quarantined);
         assert_eq!(lock_client.verdict(acquire("a:1", 7)), Verdict::Granted, "{url}");
         let mut client = server.client().unwrap();
         client.call(&["SELECT", db]).unwrap();
@@ -199,16 +199,14 @@ fn a_server_that_cannot_vote_is_reported_on_connect() {
     assert_down(settings(&cluster.url()), Kind::Clusterdown);
     // One shard that serves all slots is an independent server.
     cluster.cli(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]);
-    eventually("the cluster serves", AT_ONCE, || {
-        cluster.cli(&["CLUSTER", "INFO"]).text().contains("cluster_state:ok").then_some(())
-    });
+    wait_until("the cluster serves", AT_ONCE, || cluster.cli(&["CLUSTER", "INFO"]).text().contains("cluster_state:ok"));
     assert_up(settings(&cluster.url()));
     let other = Server::start(Flavour::Redis70, ServerOptions::new().args(["--cluster-enabled", "yes"]));
     cluster.cli(&["CLUSTER", "DELSLOTSRANGE", "8192", "16383"]);
     other.cli(&["CLUSTER", "ADDSLOTSRANGE", "8192", "16383"]);
     cluster.cli(&["CLUSTER", "MEET", "127.0.0.1", &other.port().to_string()]);
-    eventually("the cluster has two shards", Duration::from_secs(10), || {
-        cluster.cli(&["CLUSTER", "INFO"]).text().contains("cluster_size:2").then_some(())
+    wait_until("the cluster has two shards", Duration::from_secs(10), || {
+        cluster.cli(&["CLUSTER", "INFO"]).text().contains("cluster_size:2")
     });
     assert_down(settings(&cluster.url()), Kind::Moved);
 }
@@ -253,8 +251,8 @@ fn a_server_has_no_vote_until_it_has_loaded() {
     let mut lock_client = LockClient::start("job", vec![settings(&slow.url())]);
     assert_eq!(lock_client.down(), Kind::Loading);
     assert_eq!(lock_client.failure(lock_check()), Kind::Loading);
-    eventually("the server has loaded its data", Duration::from_secs(15), || {
-        matches!(lock_client.ask(lock_check()), Outcome::Answer(_)).then_some(())
+    wait_until("the server has loaded its data", Duration::from_secs(15), || {
+        matches!(lock_client.ask(lock_check()), Outcome::Answer(_))
     });
     server.kill();
 }
@@ -267,7 +265,7 @@ fn only_commands_that_proxies_support_are_sent() {
     let mut lock_client = LockClient::connected("job", settings(&proxy.url()));
     lock_client.ask(lock_check());
     lock_client.ask(acquire("a:1", 7));
-    eventually("the client subscribes", AT_ONCE, || (proxy.count("SUBSCRIBE") == 1).then_some(()));
+    wait_until("the client subscribes", AT_ONCE, || proxy.count("SUBSCRIBE") == 1);
     let mut names: Vec<String> = proxy.seen().into_iter().map(|seen| seen.name).collect();
     names.sort_unstable();
     names.dedup();
@@ -281,20 +279,20 @@ fn the_subscription_is_restored_after_a_disconnect_and_not_retried_if_denied() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let is_subscribed = || server.cli(&["PUBSUB", "NUMSUB", "redleader:job"]).list()[1].int() == Some(1);
     let mut lock_client = LockClient::connected("job", settings(&server.url()));
-    eventually("the client subscribes", AT_ONCE, || is_subscribed().then_some(()));
+    wait_until("the client subscribes", AT_ONCE, is_subscribed);
     server.cli(&["CLIENT", "KILL", "TYPE", "pubsub"]);
-    eventually("the client resubscribes", AT_ONCE, || is_subscribed().then_some(()));
+    wait_until("the client resubscribes", AT_ONCE, is_subscribed);
     assert!(matches!(lock_client.ask(lock_check()), Outcome::Answer(_)), "the node was never down");
     server.cli(&["CLIENT", "KILL", "TYPE", "normal"]);
     assert!(matches!(lock_client.event(), NodeEvent::Up { .. }));
     assert!(is_subscribed(), "the subscription has its own connection");
     server.cli(&["PUBLISH", "redleader:job", "x"]);
-    eventually("the client wakes up", AT_ONCE, || (lock_client.wakes() == 1).then_some(()));
+    wait_until("the client wakes up", AT_ONCE, || lock_client.wakes() == 1);
     // A flood of messages closes the subscription instead of using memory. The client resubscribes after the usual
     // delay.
     let flood = "for _ = 1, 1000 do redis.call('PUBLISH', 'redleader:job', string.rep('x', 1000)) end";
     server.cli(&["EVAL", flood, "0"]);
-    eventually("the client resubscribes", AT_ONCE, || is_subscribed().then_some(()));
+    wait_until("the client resubscribes", AT_ONCE, is_subscribed);
     server.cli(&["ACL", "SETUSER", "u", "on", ">p", "~*", "resetchannels", "+@all"]);
     let url = server.url().replace("redis://", "redis://u:p@");
     let mut denied = LockClient::connected("other", settings(&url));
@@ -438,6 +436,6 @@ fn the_only_shard_of_a_cluster_votes_without_permission_for_cluster_info() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new().args(["--cluster-enabled", "yes"]));
     assert_eq!(server.cli(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]).text(), "OK");
     assert_eq!(server.cli(&["ACL", "SETUSER", "default", "-cluster|info"]).text(), "OK");
-    eventually("the shard serves", AT_ONCE, || (server.cli(&["GET", "k"]).is_nil()).then_some(()));
+    wait_until("the shard serves", AT_ONCE, || server.cli(&["GET", "k"]).is_nil());
     assert_elected_on(&server);
 }

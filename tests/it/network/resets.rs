@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use test_support::{
-    Checker, Direction, Proxy, ReplicaOptions, Rng, SOON, Servers, boot_ms, eventually, figure, let_time_pass, scale,
+    Checker, Direction, Proxy, ReplicaOptions, Rng, SOON, Servers, boot_ms, figure, let_time_pass, scale, wait_until,
     with_timers_from,
 };
 
@@ -24,7 +24,7 @@ fn resets_in_every_phase_stop_no_extends() {
         let leader = start("a");
         leader.wait_elected(1, SOON);
         let standby = start("b");
-        eventually("b sees that a leads", SOON, || (standby.leader_json()["holder"] == "a").then_some(()));
+        wait_until("b sees that a leads", SOON, || standby.leader_json()["holder"] == "a");
         let extends = || leader.metric("extend_attempts_total", &[("outcome", "ok")]);
         let connections = || proxies.iter().map(Proxy::connections).sum::<u64>();
         let (before, mut seen, mut at) = (connections(), extends(), boot_ms());
@@ -49,10 +49,10 @@ fn resets_in_every_phase_stop_no_extends() {
         let replaced = connections() - before;
         let renewed = extends();
         // An extend is due four times per TTL. The bound has a margin for a busy host.
-        eventually("it extends again on time", ttl * 3 / 4, || (extends() >= renewed + 1.0).then_some(()));
-        eventually("all nodes are up again", SOON, || {
+        wait_until("it extends again on time", ttl * 3 / 4, || extends() >= renewed + 1.0);
+        wait_until("all nodes are up again", SOON, || {
             let is_up = leader.metric("node_up", &[]) == 3.0 && standby.metric("node_up", &[]) == 3.0;
-            (is_up && standby.leader_json()["holder"] == "a").then_some(())
+            is_up && standby.leader_json()["holder"] == "a"
         });
         let report = Checker::check_replicas([&leader, &standby]);
         figure(
@@ -92,7 +92,7 @@ fn a_connection_is_replaced_after_a_reset_at_each_step_of_handshake_and_extend()
         (request, "EVALSHA"),
         (reply, "extended"),
     ] {
-        eventually("the node is up", SOON, || is_up().then_some(()));
+        wait_until("the node is up", SOON, is_up);
         let (before, extends_before) = (proxy.connections(), extends());
         let hold = proxy.hold(direction, word.as_bytes());
         // Extends are sent all the time, and a handshake only after a connection has ended.
@@ -102,11 +102,11 @@ fn a_connection_is_replaced_after_a_reset_at_each_step_of_handshake_and_extend()
         hold.caught(SOON);
         proxy.reset();
         hold.release();
-        eventually("the connection is replaced", SOON, || {
+        wait_until("the connection is replaced", SOON, || {
             assert!(leader.leads(), "a reset of one node at {word} ended the leadership");
-            (proxy.connections() > before && is_up()).then_some(())
+            proxy.connections() > before && is_up()
         });
-        eventually("it extends", TTL, || (extends() > extends_before).then_some(()));
+        wait_until("it extends", TTL, || extends() > extends_before);
     }
     assert_eq!(leader.logged("elected").len(), 1);
 }

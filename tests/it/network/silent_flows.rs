@@ -8,7 +8,7 @@ use redleader_core::reply::{Kind, Outcome};
 use crate::lock_client::{LockClient, lock_check, settings};
 use test_support::{
     Certificates, Data, Direction, Flavour, Hold, Mode, Network, Proxy, Replica, ReplicaOptions, SOON, Server,
-    ServerOptions, Servers, boot_ms, eventually, figure, let_time_pass, stays_true,
+    ServerOptions, Servers, boot_ms, figure, let_time_pass, stays_true, wait_until,
 };
 
 /// Three servers that act as hosts on another network, and a leader that uses them.
@@ -48,7 +48,7 @@ impl PowerCut {
     }
 
     fn wait_up(&self, servers: &[usize], deadline: Duration) {
-        eventually("the nodes are up", deadline, || servers.iter().all(|server| self.is_up(*server)).then_some(()));
+        wait_until("the nodes are up", deadline, || servers.iter().all(|server| self.is_up(*server)));
     }
 
     /// Returns the local ports of the open connections to a server, as the replica's kernel lists them.
@@ -75,11 +75,11 @@ impl PowerCut {
             // The next extend is due within 1.5 s, and a node may take 300 ms.
             assert!(after < 5 * 1800, "logged after {after} ms");
         }
-        eventually("the dead connections are closed", Self::SILENCE, || {
+        wait_until("the dead connections are closed", Self::SILENCE, || {
             // The subscription's connection is closed only when the node is reachable again. Nothing depends on it
             // until then.
             let is_gone = |(node, ports): (&usize, &BTreeSet<u16>)| self.ports(*node).intersection(ports).count() <= 1;
-            nodes.iter().zip(&before).all(is_gone).then_some(())
+            nodes.iter().zip(&before).all(is_gone)
         });
         let silent = Duration::from_millis(boot_ms() - cut_at);
         let_time_pass("the outage outlasts every timeout", Self::SILENCE.saturating_sub(silent));
@@ -91,8 +91,8 @@ impl PowerCut {
         let restored_at = boot_ms();
         self.wait_up(nodes, SOON);
         let took = boot_ms() - restored_at;
-        eventually("the subscriptions have reconnected too", SOON, || {
-            nodes.iter().zip(&before).all(|(node, ports)| self.ports(*node).is_disjoint(ports)).then_some(())
+        wait_until("the subscriptions have reconnected too", SOON, || {
+            nodes.iter().zip(&before).all(|(node, ports)| self.ports(*node).is_disjoint(ports))
         });
         figure("power cut", &format!("{} of 3 nodes without power for 7 s; up again {took} ms after it", nodes.len()));
         // A node is up once it has answered, which takes a reconnect and the leader's next extend.
@@ -167,16 +167,20 @@ fn a_standby_with_silent_subscriptions_takes_over_at_its_next_lock_check() {
     leader.wait_elected(1, SOON);
     let urls: Vec<String> = proxies.iter().map(Proxy::url).collect();
     let standby = start("b", &urls);
-    eventually("b subscribes and sees a as the holder", SOON, || {
+    wait_until("b subscribes and sees a as the holder", SOON, || {
         let is_subscribed = servers.listening("job").iter().all(|count| *count == 2);
-        (is_subscribed && standby.leader_json()["holder"] == "a").then_some(())
+        is_subscribed && standby.leader_json()["holder"] == "a"
     });
+    // A node publishes a release only if it had the key, and the leader may have won while one was in quarantine.
+    wait_until("every node has the key", SOON, || servers.values("job").iter().all(Option::is_some));
+
     // Drop the first message to each subscriber, and everything that follows it.
     let lost: Vec<Hold> = proxies.iter().map(|proxy| proxy.hold(Direction::Reply, b"redleader:job")).collect();
     leader.term();
     let released = leader.wait_for_message("stepped down", 1, SOON).number("boot_ms").unwrap();
     let won = standby.wait_elected(1, SOON).number("boot_ms").unwrap();
-    assert!(lost.iter().all(Hold::is_caught), "a message got through");
+    // The standby needs only two nodes, so it can win before the third has published.
+    wait_until("every release message is caught", SOON, || lost.iter().all(Hold::is_caught));
     let gap = won.saturating_sub(released);
     figure("silent subscriptions", &format!("the standby leads {gap} ms after a missed release message; ttl 2 s"));
     // The standby checks the lock every TTL/2, with a jitter of 20 %.

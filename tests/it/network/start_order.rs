@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use test_support::{
     Data, LogLine, Replica, ReplicaOptions, Server, Servers, boot_ms, eventually, figure, let_time_pass, scale,
-    stays_true,
+    stays_true, wait_until,
 };
 
 const LONG: Duration = Duration::from_secs(30);
@@ -89,7 +89,7 @@ fn replicas_wait_for_nodes_that_fail_a_second_after_startup() {
     let mut servers = Servers::start(3);
     let mut replicas = replicas(&servers);
     let connected = |replica: &Replica| replica.logged("node in quarantine").len() >= 3;
-    eventually("all replicas have reached all nodes", LONG, || replicas.iter().all(connected).then_some(()));
+    wait_until("all replicas have reached all nodes", LONG, || replicas.iter().all(connected));
     let since = boot_ms() - replicas[0].started_at();
     let left = Duration::from_secs(1).saturating_sub(Duration::from_millis(since));
     let_time_pass("the nodes fail 1 s after startup", left);

@@ -11,7 +11,7 @@ use redleader::{Node, Nodes, Redsync};
 use test_support::locker::wait;
 use test_support::{
     BRIEF, Certificates, Data, Flavour, Replica, ReplicaOptions, Server, ServerOptions, Servers, ShiftedClock, TempDir,
-    eventually, run, stays_true,
+    eventually, run, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(1);
@@ -36,9 +36,7 @@ fn path(path: &Path) -> &str {
 #[track_caller]
 fn assert_leads(replica: &Replica) {
     replica.wait_elected(1, BRIEF);
-    eventually("it extends", BRIEF, || {
-        (replica.metric("extend_attempts_total", &[("outcome", "ok")]) > 1.0).then_some(())
-    });
+    wait_until("it extends", BRIEF, || replica.metric("extend_attempts_total", &[("outcome", "ok")]) > 1.0);
 }
 
 /// Asserts that every node is logged with this error kind, and that the replica does not lead.
@@ -282,7 +280,7 @@ fn credentials_that_are_rotated_node_by_node_cost_no_leadership() {
     for server in servers.iter() {
         acl(server, &["<first"]);
         kill_connections(server);
-        eventually("it reconnects with the new password", BRIEF, || (connections(server) == 2).then_some(()));
+        wait_until("it reconnects with the new password", BRIEF, || connections(server) == 2);
         stays_true("leadership is kept", TTL, || replica.leads());
     }
     let rejected = |replica: &Replica| {
@@ -298,14 +296,14 @@ fn credentials_that_are_rotated_node_by_node_cost_no_leadership() {
         assert!(line.text("reason").contains(word), "{word} in {:?}", line.json);
     }
     let tries = || replica.logged("no connection").iter().filter(|line| line.text("kind") == "auth").count();
-    eventually("it retries the connection", BRIEF, || (tries() >= 4).then_some(()));
+    wait_until("it retries the connection", BRIEF, || tries() >= 4);
     let (tried, warnings) = (tries(), rejected(&replica).len());
     assert!(warnings == 1, "{warnings} warnings for {tried} rejected connections");
     assert!(replica.leads());
     acl(&servers[1], &[">third"]);
     acl(&servers[2], &[">third"]);
     mounted.swap("third");
-    eventually("it reconnects", BRIEF, || (connections(&servers[0]) == 2).then_some(()));
+    wait_until("it reconnects", BRIEF, || connections(&servers[0]) == 2);
     assert_eq!(replica.leader_json()["token"].as_u64(), token, "the leadership changed");
     assert_eq!(replica.logged("elected").len(), 1);
 }
@@ -417,7 +415,7 @@ fn a_damaged_key_or_certificate_file_is_not_blamed_on_the_server() {
         directory.write(&name[2..], &whole[..whole.len() / 2]);
         client.call(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).unwrap();
         let reason = format!(": fix the file of {name}");
-        eventually("/readyz names the file", BRIEF, || replica.readyz().1.contains(&reason).then_some(()));
+        wait_until("/readyz names the file", BRIEF, || replica.readyz().1.contains(&reason));
         directory.write(&name[2..], whole);
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::fault_proxy::{FaultProxy, ReplyCorrupter, Way};
 use test_support::witness::Witness;
-use test_support::{OverlapMeter, Replica, ReplicaOptions, SOON, Servers, assert_safe, eventually, figure, scale};
+use test_support::{OverlapMeter, Replica, ReplicaOptions, SOON, Servers, assert_safe, figure, scale, wait_until};
 
 const TIMING: [&str; 4] = ["--ttl", "2s", "--node-timeout", "200ms"];
 
@@ -53,8 +53,8 @@ fn a_failed_acquire_is_never_a_success() {
     let meter = OverlapMeter::of(contenders.iter().map(|contender| &contender.replica));
     for contender in &contenders {
         let name = contender.way.name();
-        eventually(&format!("enough acquires fail with {name} on both nodes"), Duration::from_secs(60), || {
-            (contender.min_count(|corrupter| &corrupter.corrupted) >= scale().pick(10, 50)).then_some(())
+        wait_until(&format!("enough acquires fail with {name} on both nodes"), Duration::from_secs(60), || {
+            contender.min_count(|corrupter| &corrupter.corrupted) >= scale().pick(10, 50)
         });
     }
     assert!(leader.leads());
@@ -68,8 +68,8 @@ fn a_failed_acquire_is_never_a_success() {
     assert_eq!(leader.wait_exit(SOON), 0);
     for contender in &contenders {
         let name = contender.way.name();
-        eventually(&format!("a granted acquire fails with {name}"), Duration::from_secs(60), || {
-            (contender.min_count(|corrupter| &corrupter.grants) >= 1).then_some(())
+        wait_until(&format!("a granted acquire fails with {name}"), Duration::from_secs(60), || {
+            contender.min_count(|corrupter| &corrupter.grants) >= 1
         });
     }
     assert_safe!(meter.finish() == 0, "a contender was ready");
@@ -92,8 +92,8 @@ fn a_failed_acquire_is_never_a_success() {
     for fault_proxy in contenders.iter().flat_map(|contender| &contender.fault_proxies) {
         fault_proxy.corrupter.corrupts.store(false, Ordering::SeqCst);
     }
-    eventually("a contender leads once replies are intact", SOON, || {
-        contenders.iter().any(|contender| contender.replica.leads()).then_some(())
+    wait_until("a contender leads once replies are intact", SOON, || {
+        contenders.iter().any(|contender| contender.replica.leads())
     });
     for contender in &contenders {
         contender.replica.term();
@@ -102,5 +102,5 @@ fn a_failed_acquire_is_never_a_success() {
         assert_eq!(contender.replica.wait_exit(SOON), 0);
     }
     // A release that times out on a busy host leaves its key for at most one TTL.
-    eventually("unacknowledged grants expire", SOON, || (nodes.values("job") == [None, None, None]).then_some(()));
+    wait_until("unacknowledged grants expire", SOON, || nodes.values("job") == [None, None, None]);
 }

@@ -48,14 +48,14 @@ impl Nodes {
         let validity_ms = (1..3).map(|node| report["nodes"][node]["leaseMs"].as_u64().unwrap()).max().unwrap();
         let work_until = (boot_ms() + validity_ms).saturating_sub(GRACE_MS);
 
-        wait_until("the last round but one is over", work_until - 500);
+        let_time_pass_until("the last round but one is over", work_until - 500);
         let holds = Vec::from_iter(self.proxies[1..].iter().map(|proxy| proxy.hold(Direction::Reply, b"\r\n")));
         self.reject_writes(false);
         let is_answered = within(Duration::from_millis(500), || holds.iter().all(|it| it.is_caught()).then_some(()));
         leader.stop();
-        wait_until("the work has to stop", work_until + 20);
+        let_time_pass_until("the work has to stop", work_until + 20);
         holds.into_iter().for_each(Hold::release);
-        wait_until("the replies arrive", work_until + 70);
+        let_time_pass_until("the replies arrive", work_until + 70);
         leader.cont();
         is_answered.is_some() && boot_ms() < work_until + 300
     }
@@ -84,7 +84,7 @@ impl Nodes {
     }
 }
 
-fn wait_until(reason: &str, time_ms: u64) {
+fn let_time_pass_until(reason: &str, time_ms: u64) {
     let_time_pass(reason, Duration::from_millis(time_ms.saturating_sub(boot_ms())));
 }
 

@@ -6,8 +6,8 @@ use serde_json::Value as Json;
 
 use test_support::locker::ms;
 use test_support::{
-    Checker, Peer, Replica, SOON, Servers, Term, Timers, Track, assert_safe, eventually, figure, stays_true,
-    wait::within, with_timers,
+    Checker, Peer, Replica, SOON, Servers, Term, Timers, Track, assert_safe, figure, stays_true, wait::within,
+    wait_until, with_timers,
 };
 
 #[test]
@@ -67,9 +67,7 @@ fn the_key_of_a_killed_one_is_taken_by_the_other_after_its_ttl() {
             let holder = go("hold", timers, &servers, lock);
             let value = value(&holder.wait_for("locked", 1, SOON));
             let replica = timers.replica(lock, "second", &servers.urls()).start();
-            eventually("it sees a foreign holder", SOON, || {
-                (replica.leader_json()["holderKind"] == "foreign").then_some(())
-            });
+            wait_until("it sees a foreign holder", SOON, || replica.leader_json()["holderKind"] == "foreign");
             let dead = holder.kill9();
             let (earliest, _) = servers.free_between(lock);
             assert!(servers.holding(lock, &value) > nodes / 2, "the dead holder's key is missing");
@@ -99,7 +97,7 @@ fn redleader_excludes_go_redsync(timers: Timers, nodes: usize) {
         servers.values(lock).iter().all(ours)
     };
     // A quorum makes the leader; the other nodes may grant a moment later.
-    eventually("all nodes hold the key", SOON, || are_ours().then_some(()));
+    wait_until("all nodes hold the key", SOON, are_ours);
     stays_true("redleader leads and go-redsync waits", ms(timers.ttl * 3), || {
         if !waiter.events_of("locked").is_empty() {
             Checker::check(&[settled_track(&replica), track("go", &waiter, None)]);
@@ -134,7 +132,7 @@ fn go_redsync_excludes_redleader(timers: Timers, nodes: usize) {
     // go-redsync never refills a node that was too slow for its acquire.
     let granted = servers.holding(lock, &value);
     let replica = timers.replica(lock, "theirs", &servers.urls()).start();
-    eventually("it sees a foreign holder", SOON, || (replica.leader_json()["holderKind"] == "foreign").then_some(()));
+    wait_until("it sees a foreign holder", SOON, || replica.leader_json()["holderKind"] == "foreign");
     stays_true("go-redsync holds and redleader waits", ms(timers.ttl * 3), || {
         let holds = servers.holding(lock, &value) >= granted;
         let is_elected = replica.leads() || !replica.logged("elected").is_empty();

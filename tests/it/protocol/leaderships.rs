@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use test_support::{
     Checker, Data, Flavour, Mode, Proxy, Replica, ReplicaOptions, SOON, Server, ServerOptions, Servers, assert_safe,
-    boot_micros, boot_ms, eventually, figure, let_time_pass, scale, stays_true,
+    boot_micros, boot_ms, figure, let_time_pass, scale, stays_true, wait_until,
 };
 
 /// The leader is partitioned until its deadline, and reconnected within 100 ms. It must report the loss first.
@@ -55,7 +55,7 @@ fn a_new_replica_leads_as_soon_as_the_lock_has_expired() {
     let servers = Servers::start(3);
     let start = |who: &str| ReplicaOptions::new("job", who, &servers.urls()).args(["--ttl", "2s"]).start();
     let all: Vec<Replica> = ["a", "b", "c"].into_iter().map(start).collect();
-    eventually("there is a leader", SOON, || all.iter().any(Replica::leads).then_some(()));
+    wait_until("there is a leader", SOON, || all.iter().any(Replica::leads));
     for expired in [true, false] {
         let running: Vec<Replica> = if expired { Vec::new() } else { vec![start("left")] };
         running.iter().for_each(|replica| drop(replica.wait_elected(1, SOON)));
@@ -63,7 +63,7 @@ fn a_new_replica_leads_as_soon_as_the_lock_has_expired() {
             replica.kill9();
         }
         if expired {
-            eventually("the keys are gone", SOON, || servers.values("job").iter().all(Option::is_none).then_some(()));
+            wait_until("the keys are gone", SOON, || servers.values("job").iter().all(Option::is_none));
         }
         let (earliest, free_at) = if expired { (0, boot_micros()) } else { servers.free_between("job") };
         let free_at = free_at / 1000;
@@ -104,16 +104,16 @@ fn loading_nodes_have_no_vote_and_do_not_restore_expired_keys() {
     let a = start("a");
     let token = a.wait_elected(1, SOON).number("token");
     let vote = |node: usize| a.leader_json()["nodes"][node]["vote"].as_str().unwrap_or_default().to_owned();
-    eventually("all nodes hold the key", SOON, || (0..3).all(|node| vote(node) == "granted").then_some(()));
+    wait_until("all nodes hold the key", SOON, || (0..3).all(|node| vote(node) == "granted"));
 
     // One node loads: the leader stays, and sends no more requests than before.
     assert_eq!(servers[0].cli(&["SAVE"]).text(), "OK");
     servers[0].restart(Data::Kept);
     assert!(is_loading(&servers[0]), "the node loaded too fast");
     let (commands, from) = (proxies[0].seen().len(), boot_ms());
-    eventually("the node has loaded", SOON, || {
+    wait_until("the node has loaded", SOON, || {
         assert!(a.leads(), "one loading node ended the leadership");
-        (!is_loading(&servers[0])).then_some(())
+        !is_loading(&servers[0])
     });
     let (commands, passed) = (proxies[0].seen().len() - commands, boot_ms() - from);
     let line = a.wait_for_log("the loading error", SOON, |line| line.text("kind") == "loading");
@@ -124,7 +124,7 @@ fn loading_nodes_have_no_vote_and_do_not_restore_expired_keys() {
     );
     // Allow at most two connection attempts of four commands for each extend.
     assert!(commands as u64 <= 8 * (passed / 500 + 2), "{commands} commands in {passed} ms are a tight loop");
-    eventually("the node votes again", SOON, || (vote(0) == "granted").then_some(()));
+    wait_until("the node votes again", SOON, || vote(0) == "granted");
     assert_eq!(a.leader_json()["token"].as_u64(), token);
 
     // Two nodes load, and the leader dies: the keys from disk expire when they would have expired.
@@ -132,12 +132,12 @@ fn loading_nodes_have_no_vote_and_do_not_restore_expired_keys() {
         assert_eq!(server.cli(&["SAVE"]).text(), "OK");
     }
     let b = start("b");
-    eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
     let dead = a.kill9();
     servers[..2].iter_mut().for_each(|server| server.restart(Data::Kept));
     b.wait_for_log("the loading error", SOON, |line| line.text("kind") == "loading");
     assert!(b.is_running() && b.readyz().0 == 503);
-    eventually("both have loaded", SOON, || (!servers[..2].iter().any(is_loading)).then_some(()));
+    wait_until("both have loaded", SOON, || !servers[..2].iter().any(is_loading));
     let loaded = boot_ms();
     let left = |server: &Server| server.cli(&["PTTL", "job"]).int().expect("PTTL answers a number");
     let most = servers[..2].iter().map(left).max().unwrap();
@@ -194,7 +194,7 @@ fn a_leadership_after_a_lost_one_is_extended_on_schedule() {
     a.wait_for_message("stepped down", 1, SOON);
     servers.iter_mut().for_each(|server| server.start_again(Data::Lost));
     a.wait_elected(2, SOON);
-    eventually("all nodes hold the key", SOON, || servers.values("job").iter().all(Option::is_some).then_some(()));
+    wait_until("all nodes hold the key", SOON, || servers.values("job").iter().all(Option::is_some));
     let least = best_min_ttl_left(&servers, "job");
     figure(
         "extends after a fault",
@@ -214,11 +214,11 @@ fn a_leadership_with_one_failed_round_is_extended_on_schedule() {
     a.wait_elected(1, SOON);
     let failed = || a.metric("extend_attempts_total", &[("outcome", "no-quorum")]);
     proxies.iter().for_each(|proxy| proxy.set(Mode::DropReplies));
-    eventually("a round has failed", SOON, || (failed() >= 1.0).then_some(()));
+    wait_until("a round has failed", SOON, || failed() >= 1.0);
     proxies.iter().for_each(|proxy| proxy.set(Mode::Pass));
     let extends = || a.metric("extend_attempts_total", &[("outcome", "ok")]);
     let before = extends();
-    eventually("the next round succeeds", SOON, || (extends() > before).then_some(()));
+    wait_until("the next round succeeds", SOON, || extends() > before);
     let least = best_min_ttl_left(&servers, "job");
     figure(
         "extends after a fault",

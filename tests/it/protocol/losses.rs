@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use test_support::{
     BRIEF, Checker, HttpConnection, Replica, ReplicaOptions, Servers, assert_safe, boot_ms, eventually, figure,
-    let_time_pass,
+    let_time_pass, wait_until,
 };
 
 /// The `leading` and `token` fields of an event.
@@ -50,11 +50,9 @@ fn a_loss_during_a_pause_is_reported_before_leading_again() {
     let a = options("a").start();
     let first = a.wait_elected(1, BRIEF).number("token");
     let stream = Stream::open(&a);
-    eventually("the stream reports the first leadership", BRIEF, || {
-        stream.events().contains(&(true, first)).then_some(())
-    });
+    wait_until("the stream reports the first leadership", BRIEF, || stream.events().contains(&(true, first)));
     let b = options("b").start();
-    eventually("b sees a as the holder", BRIEF, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", BRIEF, || b.leader_json()["holder"] == "a");
 
     a.stop();
     let stopped = boot_ms();
@@ -93,9 +91,7 @@ fn a_loss_during_a_pause_is_reported_before_leading_again() {
     let end = loss.number("boot_ms").expect("a boot_ms field");
     assert!(end <= stopped + 900, "leadership ended {} ms after the pause began", end - stopped);
 
-    eventually("the stream reports the second leadership", BRIEF, || {
-        stream.events().contains(&(true, second)).then_some(())
-    });
+    wait_until("the stream reports the second leadership", BRIEF, || stream.events().contains(&(true, second)));
     let events = stream.events();
     let old = events.iter().rposition(|event| *event == (true, first)).expect("checked above");
     let new = events.iter().position(|event| *event == (true, second)).expect("checked above");
@@ -112,7 +108,7 @@ fn start_and_overwrite(lock: &str, foreign: &str) -> (Servers, Replica, u64) {
     let leader = ReplicaOptions::new(lock, "a", &nodes.urls()).args(["--ttl", "4s"]).start();
     leader.wait_elected(1, BRIEF);
     let extends = || leader.metric("extend_attempts_total", &[("outcome", "ok")]);
-    eventually("it extends", BRIEF, || (extends() >= 1.0).then_some(()));
+    wait_until("it extends", BRIEF, || extends() >= 1.0);
     let at = boot_ms();
     for node in &nodes[..2] {
         assert_eq!(node.cli(&["SET", lock, foreign, "PX", "60000"]).text(), "OK");
@@ -143,7 +139,7 @@ fn overwriting_the_key_on_a_majority_ends_leadership_at_once() {
     assert_eq!(leader.metric("is_leader", &[]), 0.0);
     let values = nodes.values("job");
     assert_eq!(values[..2], [Some("aW50cnVkZXI=".to_owned()), Some("aW50cnVkZXI=".to_owned())], "overwritten");
-    eventually("its remaining key is released", BRIEF, || nodes.values("job")[2].is_none().then_some(()));
+    wait_until("its remaining key is released", BRIEF, || nodes.values("job")[2].is_none());
 }
 
 #[test]

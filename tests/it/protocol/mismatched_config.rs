@@ -6,8 +6,8 @@ use redleader::redsync::{Options, Redsync};
 use crate::tools::doctor::Found;
 use test_support::locker::wait;
 use test_support::{
-    Checker, Data, Mode, Proxy, Replica, ReplicaOptions, SOON, Server, Servers, assert_safe, boot_ms, eventually,
-    figure,
+    Checker, Data, Mode, Proxy, Replica, ReplicaOptions, SOON, Server, Servers, assert_safe, boot_ms, figure,
+    wait_until,
 };
 
 const LOCK: &str = "job";
@@ -31,9 +31,9 @@ fn lists_that_change_by_one_node_in_each_roll_make_no_second_leader() {
     old.wait_elected(1, SOON);
     for (roll, nodes) in lists.iter().enumerate().skip(1) {
         let new = replica(&servers, &format!("roll-{roll}"), nodes, "500ms");
-        eventually("the new replica sees the holder", SOON, || {
+        wait_until("the new replica sees the holder", SOON, || {
             let holder = new.leader_json()["holder"].as_str().map(str::to_owned);
-            (holder.as_deref() == Some(old.identity())).then_some(())
+            holder.as_deref() == Some(old.identity())
         });
         // Every second replica is terminated gracefully, and the others are killed.
         if roll % 2 == 0 {
@@ -56,10 +56,10 @@ fn lists_that_change_by_one_node_in_each_roll_make_no_second_leader() {
 fn lists_that_differ_by_more_make_two_leaders_and_are_reported() {
     let servers = Servers::start(5);
     let (a, b) = (replica(&servers, "a", &[0, 1, 2], "500ms"), replica(&servers, "b", &[2, 3, 4], "500ms"));
-    eventually("both lead", SOON, || (a.leads() && b.leads()).then_some(()));
+    wait_until("both lead", SOON, || a.leads() && b.leads());
     // The list of this standby shares two nodes with the list of a.
     let c = replica(&servers, "c", &[0, 1, 4], "500ms");
-    eventually("the difference is reported", SOON, || (c.metric("list_mismatch", &[]) == 1.0).then_some(()));
+    wait_until("the difference is reported", SOON, || c.metric("list_mismatch", &[]) == 1.0);
     let warning = c.wait_for_message("lists differ", 1, SOON);
     assert_eq!((warning.text("level"), warning.number("by")), ("WARN", Some(2)));
     let report = Checker::observe_replicas([&a, &b]);
@@ -85,7 +85,7 @@ fn a_replica_with_a_shorter_ttl_waits_out_the_longer_quarantine() {
     let b = replica(&servers, "b", &[0, 1, 2], "1s");
     let line = b.wait_for_message("quarantine grew", 1, SOON);
     assert_eq!(line.number("quarantine_ms"), Some(QUARANTINE));
-    eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
     assert_eq!(b.leader_json()["quarantineMs"], QUARANTINE);
     // All nodes lose their data, and the partitioned leader keeps leading until its deadline.
     proxies.iter().for_each(|proxy| proxy.set(Mode::Blackhole));

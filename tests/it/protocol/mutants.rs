@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use test_support::{
-    Flavour, Replica, ReplicaOptions, SOON, Servers, TempDir, assert_safe, boot_ms, eventually, figure, let_time_pass,
-    mutant_binary, scale,
+    Flavour, Replica, ReplicaOptions, SOON, Servers, TempDir, assert_safe, boot_ms, figure, let_time_pass,
+    mutant_binary, scale, wait_until,
 };
 
 /// A mutant shows only with the right timing, so each scenario is tried several times.
@@ -41,9 +41,7 @@ fn an_error_that_is_taken_for_a_vote_makes_two_leaders() {
         let others: Vec<Replica> =
             ["a", "b"].map(|who| mutant_replica(bug, who, &servers.urls(), &args).start()).into();
         for other in &others {
-            eventually("the standby sees the holder", SOON, || {
-                (other.leader_json()["holder"] == "first").then_some(())
-            });
+            wait_until("the standby sees the holder", SOON, || other.leader_json()["holder"] == "first");
         }
         // From now on, a majority rejects every acquire.
         for server in servers.iter().skip(1) {
@@ -72,7 +70,7 @@ fn a_clock_that_stops_during_a_suspend_makes_two_leaders() {
         let sleeper = sleeper.start();
         sleeper.wait_elected(1, SOON);
         let other = mutant_replica(NO_MUTANT, "other", &servers.urls(), &args).start();
-        eventually("the standby is up", SOON, || (other.readyz().0 != 0).then_some(()));
+        wait_until("the standby is up", SOON, || other.readyz().0 != 0);
         let began = boot_ms();
         sleeper.stop();
         other.wait_elected(1, SOON);

@@ -10,7 +10,7 @@ use redleader::clock;
 use test_support::witness::{Witness, deadline_ms, exists, watchdog};
 use test_support::{
     Certificates, Checker, Flavour, HttpConnection, Mode, Process, Proxy, ReplicaOptions, Server, ServerOptions,
-    Servers, ShiftedClock, assert_safe, boot_ms, eventually, figure, let_time_pass, setting, stays_true,
+    Servers, ShiftedClock, assert_safe, boot_ms, eventually, figure, let_time_pass, setting, stays_true, wait_until,
 };
 
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -21,9 +21,7 @@ const READYZ: &[u8] = b"GET /readyz HTTP/1.1\r\nHost: replica\r\n\r\n";
 fn print_monotonic_ms() {
     let (boot, monotonic) = (clock::now(), Instant::now());
     println!("begins");
-    eventually("a second of boot time", PATIENCE, || {
-        (clock::now().since(boot) >= Duration::from_secs(1)).then_some(())
-    });
+    wait_until("a second of boot time", PATIENCE, || clock::now().since(boot) >= Duration::from_secs(1));
     println!("monotonic {}", monotonic.elapsed().as_millis());
 }
 
@@ -64,7 +62,7 @@ fn a_leader_that_resumes_from_a_suspend_reports_at_once_that_it_does_not_lead() 
     let a = ReplicaOptions::new("job", "a", &servers.urls()).args(args).clock(&clocks).start();
     let token = a.wait_elected(1, PATIENCE).number("token");
     let b = ReplicaOptions::new("job", "b", &servers.urls()).args(args).start();
-    eventually("b sees a as the holder", PATIENCE, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", PATIENCE, || b.leader_json()["holder"] == "a");
     let mut open = a.connect().expect("a response");
     assert_eq!(open.get("/readyz").expect("a response").status, 200);
 
@@ -126,7 +124,7 @@ fn a_child_is_dead_before_the_deadline_although_the_monotonic_clock_stands_still
                 let token = a.wait_elected(1, PATIENCE).number("token").unwrap();
                 let child = witness.wait_written(0, PATIENCE).pid;
                 let b = options("b", &nodes.urls()).start();
-                eventually("b sees a as the holder", PATIENCE, || (b.leader_json()["holder"] == "a").then_some(()));
+                wait_until("b sees a as the holder", PATIENCE, || b.leader_json()["holder"] == "a");
                 assert!(
                     has_shifted_clocks(a.pid()) && has_shifted_clocks(watchdog(&a)),
                     "{name}: the clock shim is missing"
@@ -195,7 +193,7 @@ fn setting_the_wall_clock_of_a_leader_has_no_effect() {
     let a = start("a").clock(&clocks).start();
     let token = a.wait_elected(1, PATIENCE).number("token");
     let b = start("b").start();
-    eventually("b sees a as the holder", PATIENCE, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", PATIENCE, || b.leader_json()["holder"] == "a");
     let before: Vec<_> = eventually("each replica has two connections to each node", PATIENCE, || {
         let all: Vec<_> = servers.iter().map(connections).collect();
         all.iter().all(|ids| ids.len() == 4).then_some(all)
@@ -211,9 +209,9 @@ fn setting_the_wall_clock_of_a_leader_has_no_effect() {
         ("back to 1970", back_to_1970),
     ] {
         clocks.set(offset, 0);
-        eventually("it has the new wall clock", PATIENCE, || {
+        wait_until("it has the new wall clock", PATIENCE, || {
             let moved = expiry() - real;
-            ((moved - offset as f64 / 1e6).abs() < 60.0).then_some(())
+            (moved - offset as f64 / 1e6).abs() < 60.0
         });
         let (from, at) = (extends(), boot_ms());
         stays_true("it leads", Duration::from_millis(1600), || a.leads());

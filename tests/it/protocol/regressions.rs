@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::fault_proxy::{FaultProxy, Way};
-use test_support::{ReplicaOptions, SOON, Servers, assert_safe, eventually, figure, let_time_pass};
+use test_support::{ReplicaOptions, SOON, Servers, assert_safe, figure, let_time_pass, wait_until};
 
 /// A failed attempt is cleaned up on a new connection, which must not be mistaken for the end of a network outage.
 #[test]
@@ -24,7 +24,7 @@ fn backs_off(nodes: &Servers, way: Way) {
     let urls: Vec<String> = fault_proxies.iter().map(FaultProxy::url).collect();
     let replica = ReplicaOptions::new(way.name(), "a", &urls).args(["--ttl", "2s"]).start();
     let corrupted = || fault_proxies[0].corrupter.corrupted.load(Ordering::SeqCst);
-    eventually("an acquire has failed", SOON, || (corrupted() > 0).then_some(()));
+    wait_until("an acquire has failed", SOON, || corrupted() > 0);
     let before = corrupted();
     let_time_pass("the candidate retries with backoff", Duration::from_secs(3));
     let count = corrupted() - before;

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use crate::contract::interfaces::ask;
 use test_support::resp::Client;
 use test_support::{
-    Checker, Output, Replica, ReplicaOptions, Servers, binary, boot_ms, eventually, figure, stays_true,
+    Checker, Output, Replica, ReplicaOptions, Servers, binary, boot_ms, eventually, figure, redleader, stays_true,
+    wait_until,
 };
 
 /// Shorter than the default cooldown of 30 s.
@@ -26,7 +26,7 @@ fn start<const N: usize>(servers: &Servers, lock: &str) -> [Replica; N] {
 /// Runs a command as a user types it, so that `resign` waits for the next leader.
 fn run_cli(replica: &Replica, words: &str) -> Output {
     let words = format!("{words} --control {}", replica.control());
-    ask(&binary(), &words.split(' ').collect::<Vec<_>>())
+    redleader(&words.split(' ').collect::<Vec<_>>(), &[])
 }
 
 fn page(replica: &Replica) -> String {
@@ -34,9 +34,7 @@ fn page(replica: &Replica) -> String {
 }
 
 fn wait_for_holder(replica: &Replica, leader: &str) {
-    eventually("the replica sees the holder", BEFORE_COOLDOWN, || {
-        (replica.leader_json()["holder"] == leader).then_some(())
-    });
+    wait_until("the replica sees the holder", BEFORE_COOLDOWN, || replica.leader_json()["holder"] == leader);
 }
 
 #[test]
@@ -96,7 +94,7 @@ fn resign_on_every_replica_in_any_order_leaves_a_leader() {
                 assert!(resigned.code == 0 || resigned.stderr.contains("not leading"), "{resigned:?}");
             }
             let began = boot_ms();
-            eventually("a replica leads", BEFORE_COOLDOWN, || replicas.iter().any(Replica::leads).then_some(()));
+            wait_until("a replica leads", BEFORE_COOLDOWN, || replicas.iter().any(Replica::leads));
             boot_ms() - began
         });
         Checker::check_replicas(&replicas).assert_clean("resign in a loop");
@@ -131,7 +129,7 @@ fn resign_reports_the_successor_and_a_drain_can_be_undone() {
     let servers = Servers::start(1);
     let [leader, standby] = start(&servers, "job");
     let listeners = || servers[0].cli(&["CLIENT", "LIST"]).text().matches(" sub=1 ").count();
-    eventually("both replicas subscribe", BEFORE_COOLDOWN, || (listeners() == 2).then_some(()));
+    wait_until("both replicas subscribe", BEFORE_COOLDOWN, || listeners() == 2);
     // On a stalled host, a reply to the roll call is late and the request is accepted.
     let rejected = eventually("an unknown successor is rejected", BEFORE_COOLDOWN, || {
         let errors = [&leader, &standby].map(|replica| run_cli(replica, "resign --to nosuch").stderr);
@@ -177,7 +175,7 @@ fn the_status_page_lists_each_leadership_once() {
     servers[0].cli(&["HSET", "{job}:redleader", "token", &next, "over", &next]);
     servers[0].cli(&["PUBLISH", "redleader:job", &next]);
     let short = format!("another replica led for a short time (token {next})");
-    eventually(&short, BEFORE_COOLDOWN, || page(&standby).contains(&short).then_some(()));
+    wait_until(&short, BEFORE_COOLDOWN, || page(&standby).contains(&short));
 }
 
 #[test]
@@ -188,11 +186,11 @@ fn every_status_output_shows_the_remaining_cooldown() {
     assert_eq!(replica.command(&["resign", "--for", "1000s"]).code, 0);
     let shows_cooldown = |text: &str| text.contains("is in cooldown for 9");
     for path in ["/readyz", "/healthz", "/leader"] {
-        eventually(path, BEFORE_COOLDOWN, || shows_cooldown(&replica.get(path).unwrap().body).then_some(()));
+        wait_until(path, BEFORE_COOLDOWN, || shows_cooldown(&replica.get(path).unwrap().body));
     }
     assert!(shows_cooldown(&page(&replica)));
     let urls = servers.urls().join(",");
-    let waited = ask(&binary(), &["wait", "--lock", "job", "--redis", &urls, "--ttl", "3s", "--timeout", "1ms"]);
+    let waited = redleader(&["wait", "--lock", "job", "--redis", &urls, "--ttl", "3s", "--timeout", "1ms"], &[]);
     assert!(waited.stdout.contains("no replica takes it"), "{waited:?}");
     let status = replica.command(&["status", "--lock", "job", "--redis", &urls, "--ttl", "3s"]);
     assert!(shows_cooldown(&status.stdout) && status.stdout.contains("r0: standby"), "{status:?}");

@@ -8,7 +8,7 @@ use redleader_core::reply::{Ended, Kind, NodeEvent, Outcome, Verdict};
 use crate::lock_client::{LockClient, acquire, extend, lock_check, patient, release, settings};
 use test_support::{
     AT_ONCE, Answer, Direction, Fake, Flavour, Mode, Proxy, ReplicaOptions, Seen, Server, ServerOptions, Servers,
-    eventually, let_time_pass, stays_true,
+    eventually, let_time_pass, stays_true, wait_until,
 };
 
 /// A realistic fencing token.
@@ -32,7 +32,7 @@ fn proxied_node() -> ProxiedNode {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let proxy = Proxy::start(&server.address());
     let mut lock_client = LockClient::connected("job", settings(&proxy.url()));
-    eventually("the quarantine ends", AT_ONCE, || (!lock_client.answer(lock_check()).quarantined).then_some(()));
+    wait_until("the quarantine ends", AT_ONCE, || !lock_client.answer(lock_check()).quarantined);
     assert_eq!(lock_client.verdict(acquire("warm:1", TOKEN - 9)), Verdict::Granted);
     assert_eq!(lock_client.verdict(extend("warm:1", TOKEN - 9)), Verdict::Extended);
     assert!(lock_client.deleted(release("warm:1", TOKEN - 9, Ended::Released)));
@@ -72,8 +72,8 @@ fn an_acquire_that_arrives_after_its_own_release_is_rejected() {
     assert!(matches!(node.lock_client.reply(round).outcome, Outcome::Released { deleted: false, .. }));
     let monitor = node.server.monitor();
     hold.release();
-    eventually("the late acquire is executed", AT_ONCE, || {
-        monitor.requests().iter().any(|line| line.args.contains(&"late:1".to_owned())).then_some(())
+    wait_until("the late acquire is executed", AT_ONCE, || {
+        monitor.requests().iter().any(|line| line.args.contains(&"late:1".to_owned()))
     });
     stays_true("the aborted attempt sets no key", Duration::from_millis(100), || !node.exists());
     assert_eq!(node.server.cli(&["HGET", "{job}:redleader", "token"]).text(), TOKEN.to_string());
@@ -89,7 +89,7 @@ fn a_release_is_pipelined_on_the_connection_of_its_acquire() {
     let connection = hold.caught(AT_ONCE);
     node.lock_client.set_live(None);
     let released = node.lock_client.send(ATTEMPT, release("own:1", TOKEN, Ended::Aborted));
-    eventually("the release is executed behind the acquire", AT_ONCE, || (!node.exists()).then_some(()));
+    wait_until("the release is executed behind the acquire", AT_ONCE, || !node.exists());
     let seen = node.commands_with("own:1");
     assert_eq!(seen.iter().map(|seen| seen.connection).collect::<Vec<_>>(), [connection; 2]);
     hold.release();
@@ -103,7 +103,7 @@ fn the_first_release_on_a_server_takes_effect_without_any_reply() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let proxy = Proxy::start(&server.address());
     let mut lock_client = LockClient::connected("job", patient(&proxy.url()));
-    eventually("the quarantine ends", AT_ONCE, || (!lock_client.answer(lock_check()).quarantined).then_some(()));
+    wait_until("the quarantine ends", AT_ONCE, || !lock_client.answer(lock_check()).quarantined);
     let hold = proxy.hold(Direction::Reply, b"own:1");
     lock_client.set_live(Some(ATTEMPT));
     lock_client.send(ATTEMPT, acquire("own:1", TOKEN));
@@ -111,7 +111,7 @@ fn the_first_release_on_a_server_takes_effect_without_any_reply() {
     lock_client.set_live(None);
     lock_client.send(ATTEMPT, release("own:1", TOKEN, Ended::Aborted));
     let until = || server.cli(&["HGET", "{job}:redleader", "until"]).text();
-    eventually("the release is executed", AT_ONCE, || (until() == "0").then_some(()));
+    wait_until("the release is executed", AT_ONCE, || until() == "0");
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn a_timed_out_connection_carries_the_release_and_closes_one_node_timeout_later(
     assert_eq!((seen.connection, seen.name.as_str()), (old, "EVAL"));
     handshake.release();
     node.lock_client.wait_up();
-    eventually("the old connection is closed", AT_ONCE, || (node.clients() == before).then_some(()));
+    wait_until("the old connection is closed", AT_ONCE, || node.clients() == before);
     assert!(clock::now().since(reply.received) >= NODE_TIMEOUT, "closed too early");
     assert_eq!(node.lock_client.verdict(lock_check()), Verdict::Free);
     hold.release();
@@ -156,7 +156,7 @@ fn a_release_does_not_follow_its_acquire_into_a_dead_connection() {
         let dead = hold.caught(PATIENCE);
         let is_held = || server.cli(&["EXISTS", "job"]).int() == Some(1);
         leader.wait_elected(1, PATIENCE);
-        eventually("an extend sets the key over a new connection", PATIENCE, || is_held().then_some(()));
+        wait_until("an extend sets the key over a new connection", PATIENCE, is_held);
         leader.term();
         let first =
             |word: &[u8]| proxy.seen().into_iter().find(|seen| seen.args.iter().any(|arg| arg.starts_with(word)));
@@ -166,7 +166,7 @@ fn a_release_does_not_follow_its_acquire_into_a_dead_connection() {
     });
     assert_ne!(release.connection, dead, "the release is lost, and the node stays blocked");
     let is_over = || release.has(&server.cli(&["HGET", "{job}:redleader", "over"]).text());
-    eventually("the node has executed the release", PATIENCE, || is_over().then_some(()));
+    wait_until("the node has executed the release", PATIENCE, is_over);
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn at_most_one_round_and_one_release_are_in_flight_and_the_newest_round_waits() 
     assert_eq!(node.proxy.count("EVALSHA"), 1);
     let releases: Vec<u64> =
         (0..3).map(|n| node.lock_client.send(ATTEMPT, release("x:1", TOKEN + n, Ended::Aborted))).collect();
-    eventually("one release is written", AT_ONCE, || (node.proxy.count("EVALSHA") == 2).then_some(()));
+    wait_until("one release is written", AT_ONCE, || node.proxy.count("EVALSHA") == 2);
     stays_true("one round and one release", Duration::from_millis(50), || node.proxy.count("EVALSHA") == 2);
     hold.release();
     for round in [first, third] {

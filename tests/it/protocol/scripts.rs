@@ -6,7 +6,7 @@ use redleader_core::name::Owner;
 use redleader_core::reply::{Ended, Kind, Operation, Outcome, RunId, Verdict};
 
 use crate::lock_client::{LockClient, acquire, extend, lock_check, observe, patient, release};
-use test_support::{Data, Flavour, SOON, Server, ServerOptions, eventually};
+use test_support::{Data, Flavour, SOON, Server, ServerOptions, wait_until};
 
 const LOCK: &str = "job";
 const STATE: &str = "{job}:redleader";
@@ -39,7 +39,7 @@ fn on_every_voter(test: impl Fn(&mut Fixture)) {
 
 impl Fixture {
     fn wait_for_vote(&mut self) {
-        eventually("the quarantine ends", SOON, || (!self.lock_client.answer(lock_check()).quarantined).then_some(()));
+        wait_until("the quarantine ends", SOON, || !self.lock_client.answer(lock_check()).quarantined);
     }
 
     fn state(&self, field: &str) -> String {
@@ -99,12 +99,10 @@ fn rule_2_a_node_that_is_new_or_has_lost_its_data_has_no_vote_for_a_quarantine()
         assert_eq!((answer.verdict, answer.quarantined), (Verdict::Refilled, true));
         let answer = b.lock_client.answer(extend("f:0", T + 55));
         assert_eq!((answer.verdict, answer.quarantined), (Verdict::Extended, true));
-        eventually("the node votes", SOON, || (!b.lock_client.answer(extend("f:0", T + 55)).quarantined).then_some(()));
+        wait_until("the node votes", SOON, || !b.lock_client.answer(extend("f:0", T + 55)).quarantined);
         // A restart causes a quarantine, with or without the data.
         b.server.restart(Data::Lost);
-        eventually("the node is up again", SOON, || {
-            matches!(b.lock_client.ask(observe()), Outcome::Answer(_)).then_some(())
-        });
+        wait_until("the node is up again", SOON, || matches!(b.lock_client.ask(observe()), Outcome::Answer(_)));
         assert!(b.lock_client.answer(observe()).quarantined);
         assert_eq!(b.server.cli(&["EXISTS", STATE]).int(), Some(0));
         b.wait_for_vote();
@@ -200,8 +198,8 @@ fn rule_4_acquire_grants_only_a_free_lock_to_a_larger_token() {
         assert_eq!(b.state("until"), "9999999999999", "observe must not write");
         let answer = b.lock_client.answer(acquire("b:1", T + 9));
         assert_eq!((answer.verdict, answer.left), (Verdict::Held, full_ttl), "the owner may still lead");
-        eventually("the lock is granted after one TTL", SOON, || {
-            (b.lock_client.verdict(acquire("b:1", T + 9)) == Verdict::Granted).then_some(())
+        wait_until("the lock is granted after one TTL", SOON, || {
+            b.lock_client.verdict(acquire("b:1", T + 9)) == Verdict::Granted
         });
         b.lock_client.ask(release("b:1", T + 9, Ended::Released));
         assert_eq!(b.lock_client.verdict(acquire("d:1", T + 9)), Verdict::Outdated);
@@ -275,9 +273,9 @@ fn rule_6_release_deletes_only_its_own_key_and_uses_up_its_token() {
 #[ignore = "needs Redis 6.2 and Valkey: make test"]
 fn rule_6_only_a_release_wakes_subscribers() {
     on_every_voter(|b| {
-        eventually("the client subscribes", SOON, || {
+        wait_until("the client subscribes", SOON, || {
             let listeners = b.server.cli(&["PUBSUB", "NUMSUB", "redleader:job"]);
-            (listeners.list()[1].int() == Some(1)).then_some(())
+            listeners.list()[1].int() == Some(1)
         });
         let survey = b.lock_client.ask(Operation::Survey);
         assert!(matches!(survey, Outcome::Survey { subscribers: Some(1), list: None }), "{survey:?}");
@@ -287,7 +285,7 @@ fn rule_6_only_a_release_wakes_subscribers() {
         b.lock_client.answer(acquire("a:2", T + 1));
         assert_eq!(b.lock_client.wakes(), 0);
         b.lock_client.deleted(release("a:2", T + 1, Ended::Released));
-        eventually("the client wakes up", SOON, || (b.lock_client.wakes() == 1).then_some(()));
+        wait_until("the client wakes up", SOON, || b.lock_client.wakes() == 1);
         let survey = b.lock_client.ask(Operation::Survey);
         assert!(matches!(survey, Outcome::Survey { list: Some(list), .. } if list.len() == 8));
     });

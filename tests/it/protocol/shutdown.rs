@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use test_support::{
-    Proxy, ReplicaOptions, Rng, SOON, Servers, boot_ms, eventually, figure, let_time_pass, percentile, scale,
+    Proxy, ReplicaOptions, Rng, SOON, Servers, boot_ms, figure, let_time_pass, percentile, scale, wait_until,
 };
 
 /// The delay of requests and of replies. A round takes twice as long, which is less than the node timeout.
@@ -110,7 +110,7 @@ fn stop_one_replica(fixture: &Fixture, lock: &str, run: usize, rng: &mut Rng) {
     assert!(!holds(), "{lock}: a key of {who} came back: {:?}", fixture.nodes.values(lock));
     b.term();
     assert_eq!(b.wait_exit(SOON), 0);
-    eventually("all keys are gone", SOON, || fixture.nodes.values(lock).iter().all(Option::is_none).then_some(()));
+    wait_until("all keys are gone", SOON, || fixture.nodes.values(lock).iter().all(Option::is_none));
 }
 
 /// When a pod's grace period is over, the kubelet kills the app and sends SIGTERM to the sidecar at about the same
@@ -136,7 +136,7 @@ fn outlives_the_app(grace: Duration) {
         replica
     };
     let [a, b] = ["a", "b"].map(start);
-    eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
     assert_eq!(a.command(&["drain"]).code, 0);
     let_time_pass("the pod's grace period", grace);
     assert!(a.leads(), "the app may still be running");

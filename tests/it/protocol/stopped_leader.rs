@@ -4,7 +4,7 @@
 use test_support::candidates::{Candidates, LOCK, PATIENCE, sets};
 use test_support::locker::ms;
 use test_support::{
-    Direction, Flavour, HttpConnection, MonitorLine, Proxy, Servers, Timers, assert_safe, eventually, stays_true,
+    Direction, Flavour, HttpConnection, MonitorLine, Proxy, Servers, Timers, assert_safe, stays_true, wait_until,
     with_timers,
 };
 
@@ -52,10 +52,10 @@ fn stop_and_resume(timers: Timers, flavour: Flavour, nodes: usize) {
     }
     // The extend finally arrives, long after its leadership has ended.
     hold.release();
-    eventually("the late extend is executed", PATIENCE, || {
+    wait_until("the late extend is executed", PATIENCE, || {
         // A release also contains the owner, but no TTL.
         let ran = |line: &MonitorLine| !line.is_script() && line.args.contains(&owner) && line.args.contains(&ttl);
-        monitors[0].lines().iter().any(ran).then_some(())
+        monitors[0].lines().iter().any(ran)
     });
     stays_true(&format!("{name}: all nodes hold the other's key"), ms(timers.ttl), || {
         servers.holding(LOCK, &other_owner) == nodes

@@ -6,8 +6,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use test_support::{
-    BRIEF, Data, Mode, Monitor, OverlapMeter, Proxy, Replica, ReplicaOptions, Server, Servers, eventually, figure,
-    let_time_pass, stays_true,
+    BRIEF, Data, Mode, Monitor, OverlapMeter, Proxy, Replica, ReplicaOptions, Server, Servers, figure, let_time_pass,
+    stays_true, wait_until,
 };
 
 const TTL: [&str; 2] = ["--ttl", "2s"];
@@ -87,9 +87,7 @@ fn a_bare_majority_is_widened_within_two_extends() {
     let fixture = Fixture::start("job");
     let monitor = fixture.nodes[0].monitor();
     fixture.unblock();
-    eventually("all five nodes hold the key", BRIEF, || {
-        (fixture.nodes.holding("job", &fixture.owner) == 5).then_some(())
-    });
+    wait_until("all five nodes hold the key", BRIEF, || fixture.nodes.holding("job", &fixture.owner) == 5);
     let rounds = rounds(&monitor);
     figure("bare majority", &format!("all five nodes held the key after {rounds} extends"));
     assert!((1..=2).contains(&rounds), "widened after {rounds} extends");
@@ -101,11 +99,9 @@ fn a_bare_majority_is_widened_within_two_extends() {
 fn an_empty_node_makes_no_second_leader() {
     let mut fixture = Fixture::start("job");
     fixture.unblock();
-    eventually("all five nodes hold the key", BRIEF, || {
-        (fixture.nodes.holding("job", &fixture.owner) == 5).then_some(())
-    });
+    wait_until("all five nodes hold the key", BRIEF, || fixture.nodes.holding("job", &fixture.owner) == 5);
     let rival = ReplicaOptions::new("job", "b", &fixture.nodes.urls()).args(TTL).start();
-    eventually("the rival sees the leader", BRIEF, || (rival.leader_json()["holder"] == "a").then_some(()));
+    wait_until("the rival sees the leader", BRIEF, || rival.leader_json()["holder"] == "a");
     let publisher = WakeUpPublisher::start(&fixture.nodes[0], "job");
     let meter = OverlapMeter::of([&fixture.leader, &rival]);
     let monitor = fixture.nodes[0].monitor();
@@ -132,15 +128,13 @@ fn a_foreign_value_is_never_overwritten() {
     assert_eq!(fixture.nodes[4].cli(&["SET", "job", "another", "PX", "60000"]).text(), "OK");
     let monitor = fixture.nodes[4].monitor();
     fixture.unblock();
-    eventually("the node has received four extends", BRIEF, || (rounds(&monitor) >= 4).then_some(()));
+    wait_until("the node has received four extends", BRIEF, || rounds(&monitor) >= 4);
     assert_eq!(fixture.nodes[4].cli(&["GET", "job"]).text(), "another");
     let left = fixture.nodes[4].cli(&["PTTL", "job"]).int();
     assert!(left.is_some_and(|left| (50_000..60_000).contains(&left)), "its expiry was changed: {left:?}");
     assert_eq!(fixture.nodes.holding("job", &fixture.owner), 4);
     assert!(fixture.leader.leads());
     fixture.nodes[4].cli(&["DEL", "job"]);
-    eventually("the leader refills the free node", BRIEF, || {
-        (fixture.nodes.holding("job", &fixture.owner) == 5).then_some(())
-    });
+    wait_until("the leader refills the free node", BRIEF, || fixture.nodes.holding("job", &fixture.owner) == 5);
     assert_eq!(fixture.leader.logged("elected").len(), 1);
 }

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use test_support::{
     Checker, Flavour, Monitor, ReplicaOptions, SOON, Server, ServerOptions, Servers, binary, eventually, run,
+    wait_until,
 };
 
 /// Returns the documented ACL line, with a password filled in.
@@ -33,11 +34,11 @@ fn the_documented_acl_line_is_enough_and_the_acl_log_stays_empty() {
         first.wait_elected(1, SOON);
         let second = start("b");
         second.wait_for_message("holder changed", 1, SOON);
-        eventually("status exits with 0", SOON, || {
+        wait_until("status exits with 0", SOON, || {
             let mut command = Command::new(binary());
             command.args(["status", "--lock", "my-job", "--redis", &urls.join(","), "--ttl", "2s"]);
             command.args(["--redis-username", "redleader"]).env("REDLEADER_REDIS_PASSWORD", "S3cr3t");
-            (run("status", command, SOON).code == 0).then_some(())
+            run("status", command, SOON).code == 0
         });
         first.term();
         let (down, up) = (first.wait_for_message("stepped down", 1, SOON), second.wait_elected(1, SOON));
@@ -64,8 +65,8 @@ fn the_documented_acl_line_is_enough_on_a_cluster_of_one_shard() {
         let server = Server::start(flavour, ServerOptions::new().args(["--cluster-enabled", "yes"]));
         assert_eq!(server.cli(&slots).text(), "OK", "{}", flavour.as_str());
         assert_eq!(server.cli(&words).text(), "OK", "{}", flavour.as_str());
-        eventually("the cluster state is ok", SOON, || {
-            server.cli(&["CLUSTER", "INFO"]).text().contains("cluster_state:ok").then_some(())
+        wait_until("the cluster state is ok", SOON, || {
+            server.cli(&["CLUSTER", "INFO"]).text().contains("cluster_state:ok")
         });
         let replica = ReplicaOptions::new("my-job", "a", &[server.url()]).args(["--ttl", "1s"]);
         let replica = replica.args(["--redis-username", "redleader"]).env("REDLEADER_REDIS_PASSWORD", "S3cr3t").start();
@@ -108,7 +109,7 @@ fn no_operation_touches_a_key_outside_of_the_documented_pattern() {
     resigns.wait_for_message("stepped down", 1, SOON);
     let refills = extends(1.0);
     servers[0].cli(&["DEL", LOCK]);
-    eventually("the key is back", SOON, || servers.values(LOCK)[0].is_some().then_some(()));
+    wait_until("the key is back", SOON, || servers.values(LOCK)[0].is_some());
     let before = refills.logged("stepped down").len();
     for server in &servers[..2] {
         server.cli(&["SET", LOCK, "stranger", "PX", "1500"]);

@@ -1,7 +1,9 @@
 //! Nodes that lose their script cache or run out of memory.
 
 use test_support::locker::ms;
-use test_support::{Checker, Data, Monitor, Replica, SOON, Servers, eventually, figure, stays_true, with_timers};
+use test_support::{
+    Checker, Data, Monitor, Replica, SOON, Servers, eventually, figure, stays_true, wait_until, with_timers,
+};
 
 fn extends(replica: &Replica, outcome: &str) -> f64 {
     replica.metric("extend_attempts_total", &[("outcome", outcome)])
@@ -21,13 +23,13 @@ fn a_flushed_script_fails_no_extend() {
         let nodes = Servers::start(3);
         let leader = timers.replica("flushed", "a", &nodes.urls()).start();
         leader.wait_elected(1, SOON);
-        eventually("the leader extends", SOON, || (extends(&leader, "ok") >= 1.0).then_some(()));
+        wait_until("the leader extends", SOON, || extends(&leader, "ok") >= 1.0);
         let monitors: Vec<Monitor> = nodes.iter().map(|node| node.monitor()).collect();
         for node in nodes.iter() {
             assert_eq!(node.cli(&["SCRIPT", "FLUSH"]).text(), "OK");
         }
         let before = extends(&leader, "ok");
-        eventually("two more extends succeed", SOON, || (extends(&leader, "ok") >= before + 2.0).then_some(()));
+        wait_until("two more extends succeed", SOON, || extends(&leader, "ok") >= before + 2.0);
         for monitor in &monitors {
             let seen = eventually("the node gets an EVAL and another extend", SOON, || {
                 let seen = extend_commands(monitor);
@@ -55,7 +57,7 @@ fn flushed_scripts_and_restarts_lose_no_leadership() {
         let leader = timers.replica("restarts", "a", &nodes.urls()).start();
         leader.wait_elected(1, SOON);
         let standby = timers.replica("restarts", "b", &nodes.urls()).start();
-        eventually("b sees a as the holder", SOON, || (standby.leader_json()["holder"] == "a").then_some(()));
+        wait_until("b sees a as the holder", SOON, || standby.leader_json()["holder"] == "a");
         for node in nodes.iter() {
             node.cli(&["SCRIPT", "FLUSH"]);
         }
@@ -88,9 +90,7 @@ fn the_leader_keeps_leading_when_nodes_are_out_of_memory() {
         let nodes = Servers::start(3);
         let leader = timers.replica("oom-job", "a", &nodes.urls()).start();
         leader.wait_elected(1, SOON);
-        eventually("every node has granted", SOON, || {
-            nodes.values("oom-job").iter().all(Option::is_some).then_some(())
-        });
+        wait_until("every node has granted", SOON, || nodes.values("oom-job").iter().all(Option::is_some));
         exhaust_memory(&nodes);
         let before = extends(&leader, "ok");
         stays_true("the leader keeps the lock", ms(timers.ttl * 3), || leader.leads());
@@ -114,22 +114,22 @@ fn a_new_acquire_is_rejected_with_the_reason() {
         let leader = timers.replica("oom-new", "a", &nodes.urls()).start();
         leader.wait_elected(1, SOON);
         let standby = timers.replica("oom-new", "b", &nodes.urls()).start();
-        eventually("b sees a as the holder", SOON, || (standby.leader_json()["holder"] == "a").then_some(()));
+        wait_until("b sees a as the holder", SOON, || standby.leader_json()["holder"] == "a");
         exhaust_memory(&nodes);
         leader.term();
         assert_eq!(leader.wait_exit(SOON), 0);
         let errors = |node: &str| standby.metric("node_errors_total", &[("node", node), ("kind", "oom")]);
         let attempts = || standby.metric("acquire_attempts_total", &[]);
-        eventually("the standby makes three attempts", SOON, || (attempts() >= 3.0).then_some(()));
+        wait_until("the standby makes three attempts", SOON, || attempts() >= 3.0);
         for address in &nodes.addresses()[..2] {
             assert!(errors(address) >= 1.0, "{address}: no OOM error was counted");
             let is_oom = |line: &test_support::LogLine| line.text("node") == address && line.text("kind") == "oom";
             assert!(standby.logged("node has no vote").iter().any(is_oom), "{address}: no reason in the log");
         }
-        eventually("/readyz reports the reason", SOON, || {
+        wait_until("/readyz reports the reason", SOON, || {
             let (status, body) = standby.readyz();
             assert_eq!(status, 503);
-            nodes.addresses()[..2].iter().all(|address| body.contains(&format!("{address}: oom"))).then_some(())
+            nodes.addresses()[..2].iter().all(|address| body.contains(&format!("{address}: oom")))
         });
         assert!(standby.logged("elected").is_empty());
         for node in &nodes[..2] {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::tools::doctor::Found;
 use test_support::{
     Checker, Flavour, Imitation, Proxy, ReplicaOptions, SOON, Server, ServerOptions, assert_safe, binary, boot_ms,
-    eventually, figure, run, stays_true,
+    eventually, figure, run, stays_true, wait_until,
 };
 
 const LOCK: &str = "job";
@@ -117,7 +117,7 @@ fn assert_works(name: &str, limits: Limits, handover: Handover, findings: &[&str
     let first = a.wait_elected(1, SOON).number("token");
     a.wait_for_extend(SOON);
     let b = nodes.candidate("b").start();
-    eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
     // On a busy host, `status` may report a node that answers late.
     let page = eventually("status exits with 0", SOON, || {
         let (code, page) = nodes.status();
@@ -133,9 +133,9 @@ fn assert_works(name: &str, limits: Limits, handover: Handover, findings: &[&str
     }
     assert_eq!(found.code, 1, "expected only warnings: {}", found.text);
     if handover == Handover::Announced {
-        eventually("b subscribes", SOON, || {
+        wait_until("b subscribes", SOON, || {
             let subscribers = |server: &Server| server.cli(&["PUBSUB", "NUMSUB", "redleader:job"]).list()[1].int();
-            nodes.servers.iter().all(|server| subscribers(server) == Some(2)).then_some(())
+            nodes.servers.iter().all(|server| subscribers(server) == Some(2))
         });
     }
     a.term();
@@ -178,7 +178,7 @@ fn assert_no_vote(name: &str, limits: Limits, kind: &str, reason: &str, rejected
         });
         assert!(line.text("reason").contains(reason), "{reason:?} in {:?}", line.json);
     }
-    eventually("/readyz reports the reason", SOON, || a.readyz().1.contains(kind).then_some(()));
+    wait_until("/readyz reports the reason", SOON, || a.readyz().1.contains(kind));
     stays_true("nobody leads", Duration::from_millis(TTL), || a.logged("elected").is_empty());
     eventually("/livez returns 200", SOON, || a.get("/livez").ok().filter(|response| response.status == 200));
     // The node timeout is long, because a late reply would be reported as the error instead.
@@ -326,11 +326,11 @@ fn a_fake_proxy_without_the_script_command_works() {
     let a = nodes.candidate("c").start();
     a.wait_elected(1, SOON);
     nodes.servers.iter().for_each(|server| drop(server.cli(&["SCRIPT", "FLUSH"])));
-    eventually("the leader extends without EVAL again", SOON, || {
+    wait_until("the leader extends without EVAL again", SOON, || {
         let evals = nodes.sent("EVAL");
         a.wait_for_extend(SOON);
         a.wait_for_extend(SOON);
-        (nodes.sent("EVAL") == evals).then_some(())
+        nodes.sent("EVAL") == evals
     });
     assert_eq!(a.metric("extend_attempts_total", &[("outcome", "no-quorum")]), 0.0);
     assert_eq!(nodes.sent("SCRIPT"), 0);
@@ -363,7 +363,7 @@ fn a_fake_proxy_that_disconnects_on_a_command_is_reported_and_retried_with_backo
         assert!(unanswered.split(", ").any(|name| name == command[0]), "{:?}", line.json);
         let connects = || nodes.proxies[0].connections();
         // By then the backoff between rounds has grown to a quarter of the TTL.
-        eventually("the backoff reaches its maximum", SOON, || (connects() > 8).then_some(()));
+        wait_until("the backoff reaches its maximum", SOON, || connects() > 8);
         let (before, from) = (connects(), boot_ms());
         stays_true("nobody leads", Duration::from_millis(2 * TTL), || !a.leads());
         let (count, passed) = (connects() - before, boot_ms() - from);

@@ -8,7 +8,7 @@ mod replication;
 
 use std::time::Duration;
 
-use test_support::{Flavour, Port, Replica, ReplicaOptions, SLOW, Server, ServerOptions, eventually};
+use test_support::{Flavour, Port, Replica, ReplicaOptions, SLOW, Server, ServerOptions, wait_until};
 
 const STATE: &str = "{job}:redleader";
 const TTL: Duration = Duration::from_secs(3);
@@ -31,7 +31,7 @@ fn send(server: &Server, words: &[&str]) {
 
 #[track_caller]
 fn wait_for_info(server: &Server, line: &str) {
-    eventually(line, SLOW, || server.cli(&["INFO", "replication"]).text().contains(line).then_some(()));
+    wait_until(line, SLOW, || server.cli(&["INFO", "replication"]).text().contains(line));
 }
 
 /// Makes a server a replica, and waits until it has the data.
@@ -56,15 +56,13 @@ pub fn promote(server: &Server) {
 fn wait_for_extend(leader: &Replica) {
     let extends = || leader.metric("extend_attempts_total", &[("outcome", "ok")]);
     let before = extends();
-    eventually("the leader extends", SLOW, || {
+    wait_until("the leader extends", SLOW, || {
         assert!(leader.logged("stepping down").is_empty(), "a healthy leader has stepped down");
-        (extends() >= before + 2.0).then_some(())
+        extends() >= before + 2.0
     });
 }
 
 #[track_caller]
 fn wait_for_holder(standby: &Replica, leader: &Replica) {
-    eventually("the standby sees the holder", SLOW, || {
-        (standby.leader_json()["holder"] == leader.identity()).then_some(())
-    });
+    wait_until("the standby sees the holder", SLOW, || standby.leader_json()["holder"] == leader.identity());
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use test_support::{
     Checker, Flavour, OverlapMeter, Port, SOON, Server, ServerOptions, Timers, boot_ms, eventually, figure,
-    let_time_pass, resp, scale, with_timers,
+    let_time_pass, resp, scale, wait_until, with_timers,
 };
 
 /// The destination of a client's commands.
@@ -141,14 +141,14 @@ fn fail_over(timers: Timers, round: u64, scripts_have_info: bool) -> u64 {
     first.term();
     assert_eq!(first.wait_exit(SOON), 0);
     let state = |server: &Server| server.cli(&["HGETALL", "{job}:redleader"]);
-    eventually("the replica has caught up", SOON, || (state(&old) == state(&new)).then_some(()));
+    wait_until("the replica has caught up", SOON, || state(&old) == state(&new));
     // From now on the replica lags, so the old primary's grants will be lost.
     assert_eq!(new.cli(&["REPLICAOF", "NO", "ONE"]).text(), "OK");
     let leader = replica("leader", &lost).start();
     leader.wait_elected(1, SOON);
     let standbys = ["b", "c"].map(|identity| replica(identity, &kept).start());
-    eventually("the standbys see the holder", SOON, || {
-        standbys.iter().all(|standby| standby.leader_json()["holder"] == "leader").then_some(())
+    wait_until("the standbys see the holder", SOON, || {
+        standbys.iter().all(|standby| standby.leader_json()["holder"] == "leader")
     });
     // Vary the moment of the failover between two extends.
     let_time_pass("an offset into the extend interval", Duration::from_millis(round * 67 % timers.renew));

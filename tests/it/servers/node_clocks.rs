@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use test_support::{
     Checker, Flavour, Replica, ReplicaOptions, Report, SOON, Server, ServerOptions, ShiftedClock, assert_safe, boot_ms,
-    eventually, figure, let_time_pass, stays_true,
+    eventually, figure, let_time_pass, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(2);
@@ -31,7 +31,7 @@ impl Scene {
         let a = start("a");
         a.wait_elected(1, SOON);
         let b = start("b");
-        eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
+        wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
         let_time_pass("both replicas read every node's clock", TTL);
         Self { clocks, servers, a, b }
     }
@@ -76,7 +76,7 @@ fn one_clock_of_three_that_jumps_ahead_changes_nothing() {
     stays_true("a leads", QUARANTINE + TTL, || scene.a.leads());
     assert_eq!(scene.a.leader_json()["token"].as_u64(), token);
     scene.wait_for_step_logged(&scene.a, 0);
-    eventually("all nodes hold the key again", SOON, || (0..3).all(|node| scene.pttl(node) > 0).then_some(()));
+    wait_until("all nodes hold the key again", SOON, || (0..3).all(|node| scene.pttl(node) > 0));
     assert!(scene.b.logged("elected").is_empty());
     figure("one clock an hour ahead", &scene.report().to_string());
 }
@@ -128,7 +128,7 @@ fn a_clock_step_back_extends_the_key_of_a_dead_leader_by_at_most_its_ttl() {
     let bound = TTL + QUARANTINE + TTL;
     assert!(u128::from(won - dead) <= bound.as_millis(), "{} ms", won - dead);
     scene.wait_for_step_logged(&scene.b, 0);
-    eventually("no key lives longer than a ttl", SOON, || (0..3).all(|node| scene.pttl(node) <= 2000).then_some(()));
+    wait_until("no key lives longer than a ttl", SOON, || (0..3).all(|node| scene.pttl(node) <= 2000));
     scene.report().assert_clean("clocks an hour back");
 }
 
@@ -139,10 +139,10 @@ fn a_node_whose_clock_stands_still_keeps_nobody_from_leading() {
     let scene = Scene::start();
     scene.clocks[0].set(0, -1_000_000);
     let micros = || scene.servers[0].cli(&["TIME"]).list().iter().filter_map(|part| part.int()).collect::<Vec<_>>();
-    eventually("the node's clock stops", SOON, || {
+    wait_until("the node's clock stops", SOON, || {
         let before = micros();
         let_time_pass("between two clock readings", Duration::from_millis(20));
-        (micros() == before).then_some(())
+        micros() == before
     });
     stays_true("a leads", TTL * 2, || scene.a.leads());
     let dead = scene.a.kill9();

@@ -4,8 +4,8 @@
 use test_support::candidates::{Candidates, LOCK, PATIENCE};
 use test_support::locker::ms;
 use test_support::{
-    Data, Flavour, Mode, Proxy, Replica, Server, ServerOptions, Servers, Timers, boot_ms, eventually, let_time_pass,
-    resp::Client, sum, with_timers,
+    Data, Flavour, Mode, Proxy, Replica, Server, ServerOptions, Servers, Timers, boot_ms, let_time_pass, resp::Client,
+    sum, wait_until, with_timers,
 };
 
 /// The failure of the third node.
@@ -108,9 +108,9 @@ impl Third {
             Fault::Killed => self.server.start_again(Data::Lost),
             Fault::Hung => self.server.cont(),
             Fault::Blackholed | Fault::Refusing => self.proxy.set(Mode::Pass),
-            Fault::Loading => eventually("the node has loaded its data", PATIENCE, || {
-                (self.server.cli(&["PING"]).text() == "PONG").then_some(())
-            }),
+            Fault::Loading => {
+                wait_until("the node has loaded its data", PATIENCE, || self.server.cli(&["PING"]).text() == "PONG")
+            }
             Fault::OutOfMemory => self.ok(&["CONFIG", "SET", "maxmemory", "0"]),
             Fault::WrongPassword => self.ok(&["CONFIG", "SET", "requirepass", ""]),
         }
@@ -138,9 +138,9 @@ fn survives(timers: Timers, flavour: Flavour, fault: Fault) {
     let owner = candidates.wait_owner(led, healthy.iter().chain([&third.server]));
     let leader = candidates.replica(led.slot);
     let wait_reported = |kind: Option<&str>| {
-        eventually(&format!("the leader reports the error {kind:?}"), ms(timers.ttl * 3), || {
+        wait_until(&format!("the leader reports the error {kind:?}"), ms(timers.ttl * 3), || {
             let node = &leader.leader_json()["nodes"][2];
-            (node["error"].as_str() == kind && node["up"] == kind.is_none()).then_some(())
+            node["error"].as_str() == kind && node["up"] == kind.is_none()
         });
     };
 
@@ -155,11 +155,11 @@ fn survives(timers: Timers, flavour: Flavour, fault: Fault) {
 
     third.heal(fault);
     let (healed, mut last_miss) = (boot_ms(), 0);
-    eventually("the third node holds the key", PATIENCE, || {
+    wait_until("the third node holds the key", PATIENCE, || {
         let asked = boot_ms();
         let holds = third.server.cli(&["GET", LOCK]).text() == owner;
         last_miss = if holds { last_miss } else { asked - healed };
-        holds.then_some(())
+        holds
     });
     timers.assert_within("refilling the third node", last_miss, 2 * timers.renew + timers.acquisition);
     wait_reported(None);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::contract::documented::example;
 use test_support::{
     Flavour, Replica, ReplicaOptions, Server, ServerOptions, Servers, boot_ms, eventually, figure, let_time_pass, run,
-    scale,
+    scale, wait_until,
 };
 
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -37,7 +37,7 @@ fn check_team(servers: &Servers) {
     for (lock, first) in locks.map(|lock| (lock, team_replica(lock, "a"))) {
         first.wait_elected(1, PATIENCE);
         let second = team_replica(lock, "b");
-        eventually("a standby has subscribed", PATIENCE, || (!servers.listening(lock).contains(&0)).then_some(()));
+        wait_until("a standby has subscribed", PATIENCE, || !servers.listening(lock).contains(&0));
         first.term();
         second.wait_elected(1, PATIENCE);
     }
@@ -86,7 +86,7 @@ fn a_replica_costs_two_connections_and_a_lock_two_keys() {
     let start = |lock| ["a", "b", "c"].map(|identity| ReplicaOptions::new(&name(lock), identity, &urls).start());
     let apps: Vec<[Replica; 3]> = (0..locks).map(start).collect();
     for replicas in &apps {
-        eventually("the lock has a leader", PATIENCE, || replicas.iter().any(Replica::leads).then_some(()));
+        wait_until("the lock has a leader", PATIENCE, || replicas.iter().any(Replica::leads));
     }
     let before = eventually("two connections for each replica, and two keys for each lock", PATIENCE, || {
         let now = info(server);

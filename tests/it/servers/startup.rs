@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use test_support::{
     Answer, BRIEF, Call, Checker, Data, Fake, Flavour, LogLine, Mode, OverlapMeter, Proxy, Replica, ReplicaOptions,
-    Server, ServerOptions, Servers, Track, assert_safe, eventually, let_time_pass, stays_true,
+    Server, ServerOptions, Servers, Track, assert_safe, eventually, let_time_pass, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ fn no_vote_lines(replica: &Replica) -> Vec<LogLine> {
 /// `/readyz`.
 #[track_caller]
 fn assert_degraded(replica: &Replica, nodes: &[String], kind: &str, wanted: &str) {
-    eventually("each node is logged", BRIEF, || (no_vote_lines(replica).len() >= nodes.len()).then_some(()));
+    wait_until("each node is logged", BRIEF, || no_vote_lines(replica).len() >= nodes.len());
     let (status, reason) = replica.readyz();
     assert_eq!(status, 503);
     assert!(reason.contains(&format!(": {kind} (")) && reason.lines().count() == 1, "{reason}");
@@ -300,9 +300,9 @@ fn the_shards_of_a_cluster_are_rejected() {
         shards[0].cli(&["CLUSTER", "MEET", "127.0.0.1", &shard.port().to_string()]);
     }
     for shard in &shards {
-        eventually("the cluster is ok with three shards", Duration::from_secs(30), || {
+        wait_until("the cluster is ok with three shards", Duration::from_secs(30), || {
             let info = shard.cli(&["CLUSTER", "INFO"]).text();
-            (info.contains("cluster_state:ok") && info.contains("cluster_size:3")).then_some(())
+            info.contains("cluster_state:ok") && info.contains("cluster_size:3")
         });
     }
     let moved = shards.iter().filter(|shard| shard.cli(&["GET", LOCK]).text().starts_with("MOVED")).count();
@@ -337,9 +337,9 @@ fn a_newer_state_is_rejected_once_every_node_has_answered() {
     // A node that is down might complete a quorum, so the replica waits until all nodes have answered.
     servers[2].kill();
     let replica = options("a", &urls).start();
-    eventually("two nodes have no vote", BRIEF, || {
+    wait_until("two nodes have no vote", BRIEF, || {
         let lines = no_vote_lines(&replica);
-        (lines.iter().filter(|line| line.text("kind") == "newer-state").count() == 2).then_some(())
+        lines.iter().filter(|line| line.text("kind") == "newer-state").count() == 2
     });
     stays_true("the replica waits for node 3", TTL * 2, || replica.is_running() && replica.readyz().0 == 503);
     servers[2].start_again(Data::Lost);
@@ -394,7 +394,7 @@ fn the_documented_permissions_are_enough_and_each_missing_one_is_named() {
     let replica = acl_options("a", &servers).start();
     replica.wait_elected(1, BRIEF);
     let waiting = acl_options("b", &servers).start();
-    eventually("b sees a as the holder", BRIEF, || (waiting.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", BRIEF, || waiting.leader_json()["holder"] == "a");
     replica.term();
     assert_eq!(replica.wait_exit(BRIEF), 0);
     waiting.wait_elected(1, BRIEF);
@@ -441,7 +441,7 @@ fn the_quorum_counts_all_configured_nodes() {
     }
     let through: Vec<String> = paths.iter().map(Proxy::url).collect();
     let a = options("a", &through).start();
-    eventually("a sees two nodes", BRIEF, || (a.metric("quorum_reachable", &[]) >= 2.0).then_some(()));
+    wait_until("a sees two nodes", BRIEF, || a.metric("quorum_reachable", &[]) >= 2.0);
     stays_true("two of five are no quorum, even if the others never answered", TTL * 4, || !a.leads());
     assert!(a.metric("quorum_required", &[]) == 3.0);
     assert!(a.readyz().1.contains("2 of 5 Redis nodes can vote, 3 required"), "{:?}", a.readyz());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use test_support::{Checker, ReplicaOptions, SOON, Servers, eventually, stays_true};
+use test_support::{Checker, ReplicaOptions, SOON, Servers, stays_true, wait_until};
 
 const TTL: Duration = Duration::from_secs(1);
 /// The largest number that a state can hold.
@@ -54,7 +54,7 @@ fn assert_tolerated(servers: &Servers, (what, commands): Damage) {
     let a = start("a");
     a.wait_elected(1, SOON);
     let b = start("b");
-    eventually("b sees a as the holder", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
     for command in commands {
         let words: Vec<String> = command
             .iter()
@@ -68,7 +68,7 @@ fn assert_tolerated(servers: &Servers, (what, commands): Damage) {
     a.term();
     b.wait_elected(1, TTL * 8);
     let c = start("c");
-    eventually("c sees b as the holder", SOON, || (c.leader_json()["holder"] == "b").then_some(()));
+    wait_until("c sees b as the holder", SOON, || c.leader_json()["holder"] == "b");
     b.term();
     c.wait_elected(1, TTL * 8);
     Checker::check_replicas([&a, &b, &c]).assert_clean(what);
@@ -86,8 +86,8 @@ fn a_standby_with_a_ttl_of_a_day_takes_no_votes() {
         a.wait_elected(1, SOON);
         let day = start("day", "24h");
         let b = start("b", "1s");
-        eventually("both standbys see a as the holder", SOON, || {
-            [&day, &b].iter().all(|replica| replica.leader_json()["holder"] == "a").then_some(())
+        wait_until("both standbys see a as the holder", SOON, || {
+            [&day, &b].iter().all(|replica| replica.leader_json()["holder"] == "a")
         });
         servers[0].cli(&["DEL", "day", "{day}:redleader"]);
         // Write the state that one of its attempts would leave behind.

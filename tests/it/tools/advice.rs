@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::tools::doctor::{Found, fake, name};
 use test_support::{
     Answer, BRIEF, Certificates, Fake, Flavour, Port, Process, ReplicaOptions, Server, ServerOptions, TempDir, binary,
-    eventually, resp, run,
+    eventually, resp, run, wait_until,
 };
 
 fn start(flavour: Flavour, args: &[&str]) -> Server {
@@ -38,8 +38,8 @@ fn a_redis_sentinel_is_recognised() {
 fn a_cluster_node_without_the_cluster_command_is_recognised() {
     let server = start(Flavour::Redis70, &["--cluster-enabled", "yes", "--rename-command", "CLUSTER", "SECRET"]);
     server.cli(&["SECRET", "ADDSLOTSRANGE", "0", "16383"]);
-    eventually("the node serves all slots", BRIEF, || {
-        server.cli(&["SECRET", "INFO"]).text().contains("cluster_state:ok").then_some(())
+    wait_until("the node serves all slots", BRIEF, || {
+        server.cli(&["SECRET", "INFO"]).text().contains("cluster_state:ok")
     });
     let found = Found::on(&[server.url()], &[]);
     found.assert("refused", "moved", &[&name(&server)], "it is a cluster node, and CLUSTER INFO failed: ");
@@ -171,7 +171,7 @@ pub fn assert_commands_report(url: &str, args: &[&str], reason: &str) {
 #[track_caller]
 pub fn assert_reason_everywhere(url: &str, args: &[&str], reason: &str) {
     let replica = ReplicaOptions::new("job", "a", &[url]).args(TIMING).args(args.iter().copied()).start();
-    eventually("/readyz gives the reason", BRIEF, || replica.readyz().1.contains(reason).then_some(()));
+    wait_until("/readyz gives the reason", BRIEF, || replica.readyz().1.contains(reason));
     assert_commands_report(url, args, reason);
 }
 
@@ -237,8 +237,8 @@ fn a_damaged_password_file_is_not_blamed_on_the_server() {
             Some(content) => std::fs::write(&file, content).unwrap(),
         }
         client.call(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).unwrap();
-        eventually("/readyz names the file", BRIEF, || {
-            replica.readyz().1.contains(": auth (the password file is missing").then_some(())
+        wait_until("/readyz names the file", BRIEF, || {
+            replica.readyz().1.contains(": auth (the password file is missing")
         });
         directory.write("password", "right");
     }

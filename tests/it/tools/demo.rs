@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use test_support::{Process, SOON, Servers, TempDir, assert_safe, binary, eventually, figure, run};
+use test_support::{Process, SOON, Servers, TempDir, assert_safe, binary, eventually, figure, run, wait_until};
 
 const LIMIT: Duration = Duration::from_secs(120);
 
@@ -162,14 +162,14 @@ fn the_demo_leaves_nothing_behind_after_any_signal() {
     {
         let process = Process::start("demo", demo(&[]));
         let output = || process.stdout().into_iter().map(|line| line.text + "\n").collect::<String>();
-        eventually("the demo has started its replicas", SOON, || output().contains("quarantine: ").then_some(()));
+        wait_until("the demo has started its replicas", SOON, || output().contains("quarantine: "));
         let processes = children(process.pid());
         assert_eq!(processes.len(), 6, "three nodes and three replicas: {processes:?}");
         process.signal(signal);
         assert_eq!(process.wait_exit(SOON), code, "{signal:?}: {}", output());
         let running = || processes.iter().filter(|pid| is_running(**pid)).count();
-        eventually("the demo's children have exited", SOON, || (running() == 0).then_some(()));
-        eventually("nothing is left", SOON, || left_behind(&output()).is_empty().then_some(()));
+        wait_until("the demo's children have exited", SOON, || running() == 0);
+        wait_until("nothing is left", SOON, || left_behind(&output()).is_empty());
     }
 }
 

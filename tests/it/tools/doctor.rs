@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 
 use test_support::{
     Answer, BRIEF, Call, Certificates, Fake, Flavour, Output, ReplicaOptions, Server, ServerOptions, ShiftedClock,
-    binary, eventually, resp, run,
+    binary, resp, run, wait_until,
 };
 
 const RUN: &str = "0123456789abcdef0123456789abcdef01234567";
@@ -131,7 +131,7 @@ fn three_healthy_nodes_have_no_findings() {
     let urls: Vec<&String> = nodes.iter().map(|(_, url)| url).collect();
     let replica = ReplicaOptions::new(LOCK, "a", &urls).args(TIMING).start();
     replica.wait_elected(1, BRIEF);
-    eventually("all quarantines are over", BRIEF, || (doctor(&urls, &["--ttl", "1s"]).code == 0).then_some(()));
+    wait_until("all quarantines are over", BRIEF, || doctor(&urls, &["--ttl", "1s"]).code == 0);
     let found = Found::on(&urls, &["--ttl", "1s", "--for", "1s"]);
     assert_eq!((found.code, found.problems()), (0, vec![]), "{}", found.text);
     assert_eq!((&found.json["well"], &found.json["refused"]), (&true.into(), &false.into()));
@@ -174,8 +174,8 @@ fn doctor_writes_nothing_and_publishes_nothing() {
     let after_deletion = changes();
     Found::on(&[server.url()], &[]);
     assert_eq!(changes(), after_deletion, "doctor wrote while the lock was free");
-    eventually("the monitor sees the last command", BRIEF, || {
-        monitor.requests().iter().any(|line| line.name == "TIME").then_some(())
+    wait_until("the monitor sees the last command", BRIEF, || {
+        monitor.requests().iter().any(|line| line.name == "TIME")
     });
     for line in monitor.lines() {
         assert!(line.name != "PUBLISH", "{line:?}");
@@ -190,8 +190,8 @@ fn doctor_writes_nothing_and_publishes_nothing() {
 fn a_redis_replica_is_rejected_and_shares_its_data_with_its_primary() {
     let (primary, replica, other) = (server(&[]), server(&[]), server(&[]));
     replica.cli(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
-    eventually("the replica is attached", BRIEF, || {
-        primary.cli(&["INFO", "replication"]).text().contains("state=online").then_some(())
+    wait_until("the replica is attached", BRIEF, || {
+        primary.cli(&["INFO", "replication"]).text().contains("state=online")
     });
     let urls = [primary.url(), replica.url(), other.url()];
     let found = Found::on(&urls, &[]);
@@ -231,16 +231,16 @@ fn a_cluster_shard_is_rejected_unless_it_has_all_slots() {
     let half = Found::on(&url, &[]);
     half.assert("refused", "clusterdown", &[&name(&nodes[0])], "CLUSTERDOWN");
     nodes[0].cli(&["CLUSTER", "ADDSLOTSRANGE", "8192", "16383"]);
-    eventually("one shard serves all slots", BRIEF, || {
-        nodes[0].cli(&["CLUSTER", "INFO"]).text().contains("cluster_state:ok").then_some(())
+    wait_until("one shard serves all slots", BRIEF, || {
+        nodes[0].cli(&["CLUSTER", "INFO"]).text().contains("cluster_state:ok")
     });
     let whole = Found::on(&url, &[]);
     assert!(whole.code == 1, "{}", whole.text);
     nodes[0].cli(&["CLUSTER", "DELSLOTSRANGE", "0", "8191"]);
     nodes[1].cli(&["CLUSTER", "ADDSLOTSRANGE", "0", "8191"]);
     nodes[0].cli(&["CLUSTER", "MEET", "127.0.0.1", &nodes[1].port().to_string()]);
-    eventually("the cluster has two shards", Duration::from_secs(30), || {
-        nodes.iter().all(|node| node.cli(&["CLUSTER", "INFO"]).text().contains("cluster_size:2")).then_some(())
+    wait_until("the cluster has two shards", Duration::from_secs(30), || {
+        nodes.iter().all(|node| node.cli(&["CLUSTER", "INFO"]).text().contains("cluster_size:2"))
     });
     let found = Found::on(&nodes.iter().map(Server::url).collect::<Vec<_>>(), &[]);
     let names: Vec<String> = nodes.iter().map(name).collect();
@@ -430,7 +430,7 @@ fn a_quarantine_is_reported_with_the_time_left() {
         "new to this lock, so in quarantine for 8.8s after the first contact by a replica",
     );
     let replica = ReplicaOptions::new(LOCK, "a", &url).args(["--ttl", "8s"]).start();
-    eventually("the marker is written", BRIEF, || (!server.cli(&["HGET", STATE, "born"]).is_nil()).then_some(()));
+    wait_until("the marker is written", BRIEF, || !server.cli(&["HGET", STATE, "born"]).is_nil());
     let found = Found::on(&url, &[]);
     let finding = found.assert("warning", "quarantined", &[&name(&server)], "in quarantine for ");
     let what = finding["what"].as_str().unwrap();
@@ -448,9 +448,7 @@ fn a_holder_with_another_list_or_ttl_is_reported_and_a_short_quarantine_rejected
     replica.wait_elected(1, BRIEF);
     let names: Vec<String> = servers.iter().map(name).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    eventually("all hold the key", BRIEF, || {
-        servers.iter().all(|server| !server.cli(&["GET", LOCK]).is_nil()).then_some(())
-    });
+    wait_until("all hold the key", BRIEF, || servers.iter().all(|server| !server.cli(&["GET", LOCK]).is_nil()));
     let found = Found::on(&urls, &[]);
     found.assert("warning", "ttl", &names, "a uses a TTL of 1s, but --ttl is 8s");
     found.assert_none("list");

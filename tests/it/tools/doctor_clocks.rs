@@ -6,7 +6,9 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use crate::tools::doctor::{Found, name, server};
-use test_support::{BRIEF, Flavour, Process, Server, ServerOptions, ShiftedClock, binary, eventually, figure};
+use test_support::{
+    BRIEF, Flavour, Process, Server, ServerOptions, ShiftedClock, binary, eventually, figure, wait_until,
+};
 
 const LOCK: &str = "job";
 
@@ -79,8 +81,8 @@ fn a_clock_that_steps_during_the_measurement_is_reported() {
     command.args(["doctor", "--lock", LOCK, "--redis", &urls.join(","), "--for", "2s", "--output", "json"]);
     let monitor = servers[2].monitor();
     let process = Process::start("doctor", command);
-    eventually("doctor measures the clock", BRIEF, || {
-        (monitor.requests().iter().filter(|line| line.name == "TIME").count() > 3).then_some(())
+    wait_until("doctor measures the clock", BRIEF, || {
+        monitor.requests().iter().filter(|line| line.name == "TIME").count() > 3
     });
     clock.step_to(Duration::from_secs(3));
     assert_eq!(process.wait_exit(BRIEF), 1);

@@ -3,9 +3,8 @@
 use std::process::Command;
 use std::time::Duration;
 
-use crate::contract::interfaces::ask;
 use crate::tools::doctor::{Found, name, server};
-use test_support::{BRIEF, Flavour, Server, ServerOptions, Servers, binary, eventually};
+use test_support::{BRIEF, Flavour, Server, ServerOptions, Servers, binary, redleader, wait_until};
 
 const LOCK: &str = "job";
 
@@ -49,8 +48,8 @@ fn a_server_that_stops_writes_after_a_failed_save_is_rejected() {
         Found::on(&[server.url()], &[]).assert_none("misconf");
         let reply = server.cli(&["BGSAVE"]);
         assert!(!reply.is_error(), "{reply:?}");
-        eventually("the save has failed", BRIEF, || {
-            server.cli(&["INFO", "persistence"]).text().contains("rdb_last_bgsave_status:err").then_some(())
+        wait_until("the save has failed", BRIEF, || {
+            server.cli(&["INFO", "persistence"]).text().contains("rdb_last_bgsave_status:err")
         });
         assert_rejected(&server, "misconf", "MISCONF", "see its log: it cannot write to its disk");
     }
@@ -62,10 +61,10 @@ fn a_server_that_runs_a_script_for_too_long_is_rejected() {
     for server in one_of_each(&["--lua-time-limit", "20"]) {
         let mut busy = server.client().unwrap();
         busy.send(&test_support::resp::command(&["EVAL", "while true do end", "0"])).unwrap();
-        eventually("the server is busy", BRIEF, || server.cli(&["GET", "x"]).text().starts_with("BUSY").then_some(()));
+        wait_until("the server is busy", BRIEF, || server.cli(&["GET", "x"]).text().starts_with("BUSY"));
         assert_rejected(&server, "busy", "BUSY", "find out where the script comes from, or use SCRIPT KILL");
         assert_eq!(server.cli(&["SCRIPT", "KILL"]).text(), "OK");
-        eventually("the server is idle", BRIEF, || server.cli(&["GET", "x"]).is_nil().then_some(()));
+        wait_until("the server is idle", BRIEF, || server.cli(&["GET", "x"]).is_nil());
         Found::on(&[server.url()], &[]).assert_none("busy");
     }
 }
@@ -87,15 +86,15 @@ fn a_redis_replica_without_its_primary_is_reported_as_masterdown_and_readonly() 
 fn a_slot_that_migrates_is_rejected() {
     let nodes: Vec<Server> = (0..2).map(|_| server(&["--cluster-enabled", "yes"])).collect();
     nodes[0].cli(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]);
-    eventually("one shard serves all slots", BRIEF, || {
-        nodes[0].cli(&["CLUSTER", "INFO"]).text().contains("cluster_state:ok").then_some(())
+    wait_until("one shard serves all slots", BRIEF, || {
+        nodes[0].cli(&["CLUSTER", "INFO"]).text().contains("cluster_state:ok")
     });
     nodes[0].cli(&["CLUSTER", "MEET", "127.0.0.1", &nodes[1].port().to_string()]);
     let to = nodes[1].cli(&["CLUSTER", "MYID"]).text();
     let slot = nodes[0].cli(&["CLUSTER", "KEYSLOT", LOCK]).text();
     Found::on(&[nodes[0].url()], &[]).assert_none("moved");
-    eventually("the node knows the target shard", Duration::from_secs(30), || {
-        (nodes[0].cli(&["CLUSTER", "SETSLOT", &slot, "MIGRATING", &to]).text() == "OK").then_some(())
+    wait_until("the node knows the target shard", Duration::from_secs(30), || {
+        nodes[0].cli(&["CLUSTER", "SETSLOT", &slot, "MIGRATING", &to]).text() == "OK"
     });
     let remedy = "name a standalone server: cluster shards are not independent nodes";
     assert_rejected(&nodes[0], "moved", &format!("ASK {slot} 127.0.0.1:{}", nodes[1].port()), remedy);
@@ -119,7 +118,7 @@ fn the_default_check_is_short_and_reports_whether_a_quorum_is_left() {
     let text = Found::on(&urls, &[]).text;
     assert!(text.contains("too few are left") && text.ends_with("No leader can be elected.\n"), "{text}");
     let words = ["doctor", "--lock", "job", "--redis", &urls[0], "--output", "json"];
-    assert!(ask(&binary(), &words).stdout.contains(r#""measuredMs":2000"#));
+    assert!(redleader(&words, &[]).stdout.contains(r#""measuredMs":2000"#));
 }
 
 #[test]

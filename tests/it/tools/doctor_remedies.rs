@@ -5,13 +5,13 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use crate::tools::doctor::{Found, name, server};
-use test_support::{Proxy, SOON, Server, eventually};
+use test_support::{Proxy, SOON, Server, wait_until};
 
 fn attach_replica(primary: &Server, count: usize) -> Server {
     let replica = server(&[]);
     replica.cli(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
-    eventually("the Redis replica is attached", SOON, || {
-        primary.cli(&["INFO", "replication"]).text().contains(&format!("connected_slaves:{count}")).then_some(())
+    wait_until("the Redis replica is attached", SOON, || {
+        primary.cli(&["INFO", "replication"]).text().contains(&format!("connected_slaves:{count}"))
     });
     replica
 }

@@ -4,12 +4,11 @@ use std::process::Command;
 
 use clap::CommandFactory as _;
 
-use crate::contract::interfaces::ask;
 use redleader::program::cli::Cli;
-use test_support::{BRIEF, Output, binary, run};
+use test_support::{BRIEF, Output, binary, redleader, run};
 
-fn redleader(words: &str) -> Output {
-    ask(&binary(), &words.split(' ').collect::<Vec<_>>())
+fn command_line(words: &str) -> Output {
+    redleader(&words.split(' ').collect::<Vec<_>>(), &[])
 }
 
 #[test]
@@ -35,21 +34,21 @@ fn every_flag_of_run_is_in_the_long_help_the_man_page_and_the_completions() {
         ("completions zsh", "--"),
         ("completions fish", "-l "),
     ] {
-        let text = redleader(words).stdout.replace('\\', "");
+        let text = command_line(words).stdout.replace('\\', "");
         for flag in run.get_arguments().filter_map(clap::Arg::get_long) {
             assert!(text.contains(&format!("{prefix}{flag}")), "--{flag} in {words}");
         }
     }
     // A flag with a single paragraph has only a short help.
     let hook = run.get_arguments().find(|arg| arg.get_id() == "on_stepped_down").unwrap();
-    assert!(redleader("completions man").stdout.contains(&hook.get_help().unwrap().to_string()));
+    assert!(command_line("completions man").stdout.contains(&hook.get_help().unwrap().to_string()));
 }
 
 #[test]
 fn help_is_a_command_too() {
     for (words, same) in [("help", "--help"), ("help status", "status --help"), ("help run -- true", "run --help")] {
-        let output = redleader(words);
-        assert_eq!((output.code, output.stdout), (0, redleader(same).stdout), "{words}");
+        let output = command_line(words);
+        assert_eq!((output.code, output.stdout), (0, command_line(same).stdout), "{words}");
     }
 }
 
@@ -68,7 +67,7 @@ fn a_typo_gets_a_suggestion_and_no_secret_is_echoed() {
         ("drain --lok", None),
         ("watchdg", None),
     ] {
-        let output = redleader(words);
+        let output = command_line(words);
         let suggested = output.stderr.lines().find_map(|line| Some(line.split_once(" exists: ")?.1));
         assert_eq!((output.code, suggested), (64, expected), "{words}: {}", output.stderr);
         assert!(!output.stderr.contains("S3cr3t"), "{words}: {}", output.stderr);

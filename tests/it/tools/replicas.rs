@@ -9,6 +9,7 @@ use serde_json::{Value as Json, json};
 use test_support::resp::Client;
 use test_support::{
     Flavour, Output, Released, Replica, ReplicaOptions, SOON, Servers, binary, boot_ms, eventually, figure, run,
+    wait_until,
 };
 
 const LOCK: &str = "my-job";
@@ -44,8 +45,8 @@ fn leader(urls: &[String]) -> Replica {
 }
 
 fn wait_for_subscribers(servers: &Servers, count: usize) {
-    eventually("every replica has subscribed", SOON * 3, || {
-        servers.listening(LOCK).iter().all(|found| *found == count).then_some(())
+    wait_until("every replica has subscribed", SOON * 3, || {
+        servers.listening(LOCK).iter().all(|found| *found == count)
     });
 }
 
@@ -123,7 +124,7 @@ fn a_hundred_replicas_answer_once_each_and_send_nothing_at_rest() {
     listed.sort();
     assert_eq!((listed, &found["unanswered"]), (Vec::from_iter(names), &json!(0)));
     let answers = || published().iter().filter(|message| message.starts_with("here replicas ")).count();
-    eventually("the monitors show one answer for each replica", SOON, || (answers() == 100).then_some(()));
+    wait_until("the monitors show one answer for each replica", SOON, || answers() == 100);
     assert!(servers.iter().all(|server| server.cli(&["DBSIZE"]).int() <= Some(2)), "nothing is stored");
 }
 

@@ -8,15 +8,15 @@ use serde_json::Value as Json;
 use test_support::resp::Client;
 use test_support::{
     Certificates, Flavour, ReplicaOptions, SOON, Server, ServerOptions, Servers, binary, boot_ms, eventually, figure,
-    run, scale,
+    run, scale, wait_until,
 };
 
 const LOCK: &str = "my-job";
 
 fn wait_for_subscribers(server: &Server, count: usize) {
-    eventually("every replica has subscribed", SOON * 6, || {
+    wait_until("every replica has subscribed", SOON * 6, || {
         let subscribers = server.cli(&["PUBSUB", "NUMSUB", "redleader:my-job"]).list()[1].int();
-        (subscribers == i64::try_from(count).ok()).then_some(())
+        subscribers == i64::try_from(count).ok()
     });
 }
 

@@ -4,8 +4,9 @@ use std::process::Command;
 
 use serde_json::Value as Json;
 
-use crate::contract::interfaces::ask;
-use test_support::{BRIEF, Data, Output, Process, ReplicaOptions, Servers, binary, eventually, run};
+use test_support::{
+    BRIEF, Data, Output, Process, ReplicaOptions, Servers, binary, eventually, redleader, run, wait_until,
+};
 
 const LOCK: &str = "job";
 const TIMING: [&str; 4] = ["--ttl", "1s", "--node-timeout", "250ms"];
@@ -101,8 +102,8 @@ fn watch_prints_one_json_object_per_line() {
         (last["holder"] == "pod-a").then_some(())
     });
     let text = Process::start("status", command("status", &urls, &["--control", "off", "--watch"]));
-    eventually("the text is shown twice", BRIEF, || {
-        (text.stdout().iter().filter(|line| line.text.starts_with("leader  pod-a")).count() == 2).then_some(())
+    wait_until("the text is shown twice", BRIEF, || {
+        text.stdout().iter().filter(|line| line.text.starts_with("leader  pod-a")).count() == 2
     });
 }
 
@@ -174,9 +175,9 @@ fn a_free_node_is_healthy_only_while_the_leader_is_new() {
             server.cli(&["SET", LOCK, &owner, "PX", "60000"]);
             server.cli(&["HSET", "{job}:redleader", "ttl", ttl, "owner", &owner, "born", "1"]);
         }
-        eventually(note, BRIEF, || {
+        wait_until(note, BRIEF, || {
             let page = status(&urls, &["--control", "off"]);
-            (page.code == code && page.stdout.contains(note)).then_some(())
+            page.code == code && page.stdout.contains(note)
         });
     }
 }
@@ -203,7 +204,7 @@ fn the_lock_can_be_positional_and_output_has_a_short_flag() {
         command.args([name, "my-job", "-o", "json", flag, "--redis", &servers[0].url()]).env("REDLEADER_LOCK", "other");
         let result = run(name, command, BRIEF);
         assert!(result.stdout.contains(r#""lock":"my-job""#), "{result:?}");
-        let rejected = ask(&binary(), &[name, "redis://:S3cr3t@127.0.0.1:1", flag]);
+        let rejected = redleader(&[name, "redis://:S3cr3t@127.0.0.1:1", flag], &[]);
         assert!(rejected.code == 64 && !format!("{rejected:?}").contains("S3cr3t"), "{rejected:?}");
     }
 }

@@ -10,7 +10,7 @@ use rustix::process::Signal;
 use test_support::witness::{children, exists, signal};
 use test_support::{
     Flavour, LONG, Process, Server, ServerOptions, TempDir, assert_safe, binary, boot_micros, boot_ms, cache,
-    eventually, figure, let_time_pass, run,
+    eventually, figure, let_time_pass, run, wait_until,
 };
 
 pub const PASSWORD: &str = "S3cr3tT0ken";
@@ -237,8 +237,8 @@ fn the_documented_systemd_unit_runs_the_job_on_one_of_two_hosts_as_root() {
     let hosts = ["m1", "m2"].map(|name| SystemdHost::boot(name, &unit, &job));
     let named = |name: &str| hosts.iter().find(|host| host.name == name).expect("a known host");
     let (token, first) = job.works(0);
-    eventually("both run, one as a standby", LONG, || {
-        hosts.iter().all(|host| host.property("ActiveState") == "active").then_some(())
+    wait_until("both run, one as a standby", LONG, || {
+        hosts.iter().all(|host| host.property("ActiveState") == "active")
     });
 
     for (name, value) in [("KillMode", "mixed"), ("OOMPolicy", "stop"), ("TimeoutStopUSec", "30s")] {
@@ -253,8 +253,8 @@ fn the_documented_systemd_unit_runs_the_job_on_one_of_two_hosts_as_root() {
     let took = Duration::from_micros(token).saturating_sub(killed);
     assert!(took < Duration::from_secs(5), "the lock was not released: the next leader came after {took:?}");
     figure("systemd", &format!("the next leader came {took:?} after a kill of the whole unit"));
-    eventually("systemd restarts the unit", LONG, || (named(&first).property("NRestarts") == "1").then_some(()));
-    eventually("the unit is active", LONG, || (named(&first).property("ActiveState") == "active").then_some(()));
+    wait_until("systemd restarts the unit", LONG, || named(&first).property("NRestarts") == "1");
+    wait_until("the unit is active", LONG, || named(&first).property("ActiveState") == "active");
 
     let signalled = boot_ms();
     named(&second).systemctl(&["stop", "my-job"]);
@@ -285,9 +285,9 @@ fn a_killed_unit_with_a_delegated_cgroup_releases_its_lock_as_root() {
     let expiries = nodes.0.iter().map(|node| node.free_between("my-job").0);
     let first_expiry = expiries.filter(|expiry| *expiry > 0).min().unwrap();
     host.systemctl(&["kill", "--signal=KILL", "my-job"]);
-    eventually("the lock is free", LONG, || (holders() == 0).then_some(()));
+    wait_until("the lock is free", LONG, || holders() == 0);
     assert!(boot_micros() < first_expiry, "the lock has expired instead of being released");
-    eventually("the unit has failed", LONG, || (host.property("ActiveState") == "failed").then_some(()));
+    wait_until("the unit has failed", LONG, || host.property("ActiveState") == "failed");
     let log = std::fs::read_to_string(&log).unwrap();
     assert!(log.contains("lock of a dead process"), "{log}");
 }
@@ -305,13 +305,13 @@ fn the_documented_hardened_unit_runs_its_job_as_root() {
     let unit = format!("{unit}{hardening}{stricter}{here}StandardOutput=append:{}\n", log.display());
     let host = SystemdHost::boot("h1", &unit, &job);
     let logged = || std::fs::read_to_string(&log).unwrap_or_default();
-    eventually("the unit starts", LONG, || log.exists().then_some(()));
+    wait_until("the unit starts", LONG, || log.exists());
     let mut node = host.command("redis-server");
     node.args(["--bind", "127.0.0.1", "--save", "", "--requirepass", PASSWORD, "--dir"]).arg(job.path());
     let _node = Process::start("node", node);
-    eventually("the job works", LONG, || {
+    wait_until("the job works", LONG, || {
         assert_eq!(host.property("NRestarts"), "0", "{} {}", host.property("ExecMainStatus"), logged());
-        logged().contains("works\n").then_some(())
+        logged().contains("works\n")
     });
     let mut analyze = host.command("systemd-analyze");
     analyze.args(["security", "--offline=true", "--threshold=15", "/etc/systemd/system/my-job.service"]);

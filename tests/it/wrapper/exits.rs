@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use test_support::witness::{Witness, children, deadline_ms, exists, signal, watchdog};
 use test_support::{
     Mode, Proxy, ReplicaOptions, SOON, Servers, TempDir, assert_safe, binary, boot_ms, eventually, figure,
-    let_time_pass, mutant_binary, scale,
+    let_time_pass, mutant_binary, scale, wait_until,
 };
 
 #[test]
@@ -84,7 +84,7 @@ fn a_loss_during_a_pause_replaces_the_child() {
     let first = a.wait_elected(1, SOON).number("token").unwrap();
     witness.wait_written(0, SOON);
     let b = options("b").start();
-    eventually("b sees that a leads", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees that a leads", SOON, || b.leader_json()["holder"] == "a");
     a.stop();
     let stopped = boot_ms();
     let second = witness.wait_written(first, SOON);
@@ -124,7 +124,7 @@ fn a_frozen_process_tree_writes_at_most_one_late_line() {
         let_time_pass("three ttl", Duration::from_secs(3));
         tree.iter().rev().for_each(|pid| signal(*pid, Signal::CONT));
         let resumed = boot_ms();
-        eventually("the child is dead", SOON, || (!exists(pid)).then_some(()));
+        wait_until("the child is dead", SOON, || !exists(pid));
         let dead = boot_ms() - resumed;
         let deadline = deadline_ms(&replica, token).unwrap();
         let lines = witness.lines();
@@ -164,7 +164,7 @@ fn shutdown_keeps_its_bound_when_everything_hangs_as_root() {
     let replica = options.child(["sh", "-c", "trap '' TERM INT HUP; sleep 600 & wait; wait"]).start();
     let shell = replica.wait_for_message("program started", 1, SOON).number("pid").unwrap();
     let shell = u32::try_from(shell).unwrap();
-    eventually("the child has set its traps", SOON, || (!children(shell).is_empty()).then_some(()));
+    wait_until("the child has set its traps", SOON, || !children(shell).is_empty());
     // There are an idle connection, half a request, and a stream that is not read.
     let mut idle = replica.connect().unwrap();
     assert_eq!(idle.get("/readyz").unwrap().status, 200);
@@ -179,7 +179,7 @@ fn shutdown_keeps_its_bound_when_everything_hangs_as_root() {
     });
     let unready = boot_ms() - asked;
     assert_eq!(status, 503);
-    eventually("the keys are gone", SOON, || (nodes.values("hangs") == [None, None, None]).then_some(()));
+    wait_until("the keys are gone", SOON, || nodes.values("hangs") == [None, None, None]);
     let gone = boot_ms() - asked;
     assert_eq!(replica.wait_exit(SOON), 0);
     let ended = boot_ms() - asked;
@@ -210,7 +210,7 @@ fn a_panic_kills_the_child_first() {
     let ended = boot_ms();
     assert!(replica.log().iter().any(|line| line.message() == "panicked"), "{:?}", replica.log());
     let last = witness.wait_silent(SOON);
-    eventually("child and watchdog are gone", SOON, || (!exists(line.pid) && !exists(watchdog_pid)).then_some(()));
+    wait_until("child and watchdog are gone", SOON, || !exists(line.pid) && !exists(watchdog_pid));
     assert!(last.at_us / 1000 <= ended, "a line {} ms after the end", last.at_us / 1000 - ended);
     figure(
         "panic with a child",
@@ -257,7 +257,7 @@ fn sigterm_at_any_moment_exits_with_0_and_leaves_nothing_behind() {
                     took.lock().unwrap().push((boot_ms() - asked) as f64);
                     assert_eq!(nodes.values(&lock), [None], "{script}, {policy}");
                     for (pid, name) in descendants {
-                        eventually(&format!("{name} is gone"), SOON, || (!exists(pid)).then_some(()));
+                        wait_until(&format!("{name} is gone"), SOON, || !exists(pid));
                     }
                 }
             });

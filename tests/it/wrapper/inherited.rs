@@ -7,7 +7,9 @@ use rustix::process::Signal;
 
 use crate::monitoring::log_readers::terminal::{CTRL_C, CTRL_Z, Terminal};
 use test_support::witness::{Background, Witness, after_setup, exists, signal};
-use test_support::{BRIEF, Process, ReplicaOptions, Servers, TempDir, binary, eventually, figure, stays_true};
+use test_support::{
+    BRIEF, Process, ReplicaOptions, Servers, TempDir, binary, eventually, figure, stays_true, wait_until,
+};
 
 const SETTINGS: [&str; 4] = ["--ttl", "1s", "--node-timeout", "100ms"];
 
@@ -56,15 +58,15 @@ fn a_child_under_nohup_outlives_its_terminal() {
     let wrapper = Background(wrapper);
     let process = shell.process.pid();
     drop(shell.terminal);
-    eventually("the shell ends with its terminal", BRIEF, || (!exists(process)).then_some(()));
+    wait_until("the shell ends with its terminal", BRIEF, || !exists(process));
     // A closed terminal sends this signal. Both processes get it, whether or not they had it before.
     signal(wrapper.0, Signal::HUP);
     signal(written.pid, Signal::HUP);
     let before = witness.lines().len();
-    eventually("the job continues", BRIEF, || (witness.lines().len() > before + 10).then_some(()));
+    wait_until("the job continues", BRIEF, || witness.lines().len() > before + 10);
     assert_eq!(witness.lines().last().map(|line| line.pid), Some(written.pid), "the job was restarted");
     signal(wrapper.0, Signal::TERM);
-    eventually("both exit after SIGTERM", BRIEF, || (!exists(wrapper.0) && !exists(written.pid)).then_some(()));
+    wait_until("both exit after SIGTERM", BRIEF, || !exists(wrapper.0) && !exists(written.pid));
     assert_eq!(nodes.values("nohup"), [None]);
 }
 
@@ -105,7 +107,7 @@ fn ctrl_z_releases_the_lock_and_returns_to_the_prompt() {
                 let child = if is_wrapped { format!("-- {}", witness.command()) } else { String::new() };
                 let is_held = || nodes.values(lock) != [None];
                 shell.run(&command_line(nodes, lock, &child));
-                eventually("the replica leads", BRIEF, || is_held().then_some(()));
+                wait_until("the replica leads", BRIEF, is_held);
                 let _wrapper = Background::child_of(shell.process.pid());
                 let first = is_wrapped.then(|| witness.wait_written(0, BRIEF));
                 shell.terminal.type_in(CTRL_Z);
@@ -115,7 +117,7 @@ fn ctrl_z_releases_the_lock_and_returns_to_the_prompt() {
                 shell.terminal.wait_shown("prompt 42", 1, BRIEF);
                 assert!(first.as_ref().is_none_or(|line| !exists(line.pid)), "the job is gone");
                 shell.run("fg");
-                eventually("the replica leads again", BRIEF, || is_held().then_some(()));
+                wait_until("the replica leads again", BRIEF, is_held);
                 if let Some(first) = first {
                     witness.wait_written(first.token, BRIEF);
                 }
@@ -147,9 +149,9 @@ fn a_child_that_asks_for_a_password_gets_the_terminal() {
         shell.terminal.wait_shown("got secret", turn, BRIEF);
         shell.terminal.type_in(key);
         shell.terminal.wait_shown(shown, 1, BRIEF);
-        eventually("the lock is released", BRIEF, || (nodes.values("password") == [None]).then_some(()));
+        wait_until("the lock is released", BRIEF, || nodes.values("password") == [None]);
     }
-    eventually("the wrapper exits", BRIEF, || (!exists(wrapper.0)).then_some(()));
+    wait_until("the wrapper exits", BRIEF, || !exists(wrapper.0));
 }
 
 #[test]
@@ -163,5 +165,5 @@ fn hup_stops_a_standby_only_after_its_terminal_hung_up() {
     signal(standby.0, Signal::HUP);
     stays_true("the standby runs", Duration::from_secs(1), || exists(standby.0));
     drop(shell.terminal);
-    eventually("the standby exits", BRIEF, || (!exists(standby.0)).then_some(()));
+    wait_until("the standby exits", BRIEF, || !exists(standby.0));
 }

@@ -8,8 +8,8 @@ use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
 use test_support::{
-    Data, Mode, Proxy, Replica, ReplicaOptions, Rng, SLOW, Servers, TempDir, binary, boot_ms, eventually, figure,
-    let_time_pass, run, scale, stays_true,
+    Data, Mode, Proxy, Replica, ReplicaOptions, Rng, SLOW, Servers, TempDir, binary, boot_ms, figure, let_time_pass,
+    run, scale, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ fn recorded_runs(file: &Path) -> Vec<String> {
 }
 
 fn wait_for_runs(file: &Path, count: usize) {
-    eventually("the job has run", SLOW, || (recorded_runs(file).len() == count).then_some(()));
+    wait_until("the job has run", SLOW, || recorded_runs(file).len() == count);
 }
 
 /// Runs rounds of five starts at random moments. In each round the job runs once, and every replica exits with 0.
@@ -108,7 +108,7 @@ fn the_next_start_reruns_the_job_if_the_replica_that_keeps_the_lock_is_killed() 
     assert_eq!(start("killed", "b", &urls, &KEPT, &record_run(&file)).wait_exit(SLOW), 0);
     assert_eq!(recorded_runs(&file), ["a"], "the lock is kept after the end of the job");
     keeper.kill9();
-    eventually("the lock has expired", SLOW, || nodes.values("killed").iter().all(Option::is_none).then_some(()));
+    wait_until("the lock has expired", SLOW, || nodes.values("killed").iter().all(Option::is_none));
     assert_eq!(start("killed", "c", &urls, &["--keep-for", "1ms"], &record_run(&file)).wait_exit(SLOW), 0);
     assert_eq!(recorded_runs(&file), ["a", "c"]);
 }
@@ -178,7 +178,7 @@ fn an_outage_does_not_count_as_waiting_for_another_holder() {
     keeper.wait_elected(1, SLOW);
     let flags = ["--ttl", "2s", "--node-timeout", "400ms", "--wait-at-most", "5s"];
     let replica = ReplicaOptions::new("outage", "b", &[proxy.url()]).args(flags).child(["true"]).start();
-    eventually("b sees a as the holder", SLOW, || (replica.leader_json()["holder"] == "a").then_some(()));
+    wait_until("b sees a as the holder", SLOW, || replica.leader_json()["holder"] == "a");
     proxy.set(Mode::Refuse);
     let_time_pass("an outage as long as the job may wait", Duration::from_secs(5));
     let back = boot_ms();

@@ -5,7 +5,7 @@ mod kills;
 mod programs;
 mod stops;
 
-use test_support::{Replica, ReplicaOptions, SOON, eventually};
+use test_support::{Replica, ReplicaOptions, SOON, wait_until};
 
 /// Returns options with a grace period that is long enough for a busy host.
 fn options(lock: &str, who: &str, nodes: &[String]) -> ReplicaOptions {
@@ -23,6 +23,6 @@ fn standby(options: ReplicaOptions) -> Replica {
 /// Waits until the child or a hook has printed this line.
 #[track_caller]
 fn wait_printed(replica: &Replica, text: &str) {
-    let is_printed = || replica.process().stdout().iter().any(|line| line.text == text).then_some(());
-    eventually(&format!("the program prints {text:?}"), SOON, is_printed);
+    let is_printed = || replica.process().stdout().iter().any(|line| line.text == text);
+    wait_until(&format!("the program prints {text:?}"), SOON, is_printed);
 }

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use test_support::witness::{SILENCE, Witness, as_service, children, deadline_ms, exists, signal, watchdog};
 use test_support::{
     HttpConnection, Mode, Port, Process, Proxy, Replica, ReplicaOptions, SOON, Servers, boot_ms, eventually, figure,
-    let_time_pass, run,
+    let_time_pass, run, wait_until,
 };
 
 /// The grace period is long enough for a busy host.
@@ -63,9 +63,7 @@ impl Scene {
         let at = last.at_us / 1000;
         assert!(at < deadline, "{name}: the last line is {} ms after the deadline", at - deadline);
         let pids: Vec<u32> = self.witness.lines().iter().map(|line| line.pid).collect();
-        eventually(&format!("{name}: the witness is dead"), SOON, || {
-            pids.iter().all(|pid| !exists(*pid)).then_some(())
-        });
+        wait_until(&format!("{name}: the witness is dead"), SOON, || pids.iter().all(|pid| !exists(*pid)));
         (at, deadline)
     }
 }
@@ -84,7 +82,7 @@ fn a_wrapper_that_is_killed_leaves_nothing_behind() {
                 let watchdog_pid = watchdog(&scene.replica);
                 let killed = scene.replica.kill9();
                 let (last, deadline) = scene.end(&name);
-                eventually("the watchdog exits as well", SOON, || (!exists(watchdog_pid)).then_some(()));
+                wait_until("the watchdog exits as well", SOON, || !exists(watchdog_pid));
                 let after = last.saturating_sub(killed);
                 figure(
                     &name,
@@ -150,7 +148,7 @@ fn a_watchdog_that_is_killed_or_stopped_is_replaced_by_the_wrapper() {
                         proxy.set(Mode::Blackhole);
                     }
                     let (last, deadline) = scene.end(&name);
-                    eventually("the watchdog is gone", SOON, || (!exists(watchdog_pid)).then_some(()));
+                    wait_until("the watchdog is gone", SOON, || !exists(watchdog_pid));
                     let after = last.saturating_sub(done);
                     figure(
                         &name,
@@ -181,7 +179,7 @@ fn a_child_that_ignores_its_signal_is_dead_before_another_may_lead() {
                 let words = scene.witness.words();
                 let b = ReplicaOptions::new(&lock, "b", &nodes.urls()).args(SETTINGS);
                 let b = b.child(words.iter().map(String::as_str)).start();
-                eventually("b sees that a leads", SOON, || (b.leader_json()["holder"] == "a").then_some(()));
+                wait_until("b sees that a leads", SOON, || b.leader_json()["holder"] == "a");
                 proxies.iter().for_each(|proxy| proxy.set(Mode::Blackhole));
                 let cut = boot_ms();
                 let first = scene.witness.wait_written(scene.token, SOON);
@@ -227,9 +225,7 @@ fn no_signal_orphans_the_child() {
                 signal(scene.replica.pid(), sent);
                 if name == "PIPE" {
                     let before = scene.witness.lines().len();
-                    eventually("the child keeps writing", SOON, || {
-                        (scene.witness.lines().len() > before + 5).then_some(())
-                    });
+                    wait_until("the child keeps writing", SOON, || scene.witness.lines().len() > before + 5);
                     assert!(scene.replica.leads(), "{name}");
                     scene.replica.term();
                 }
@@ -261,10 +257,10 @@ fn a_terminal_that_is_closed_ends_the_child() {
     // When the process at its other end dies, the terminal closes and the kernel sends HUP.
     terminal.kill();
     let last = witness.wait_silent(SOON);
-    eventually("the witness is dead", SOON, || (!exists(written.pid)).then_some(()));
+    wait_until("the witness is dead", SOON, || !exists(written.pid));
     figure("a closed terminal", &format!("{} lines", witness.lines().len()));
     assert!(last.token == written.token);
-    eventually("the lock is released", SOON, || (nodes.values("terminal") == [None]).then_some(()));
+    wait_until("the lock is released", SOON, || nodes.values("terminal") == [None]);
 }
 
 /// Reported against another project: <https://github.com/ghostty-org/ghostty/pull/1168>
@@ -307,7 +303,7 @@ fn a_loss_during_the_start_of_the_child_kills_no_other_process() {
         assert_eq!(control.request("POST", "/resign?for=0s", "").unwrap().status, 202);
     }
     let _ = std::fs::remove_file(&seen);
-    eventually("the bystander still runs", SOON, || seen.exists().then_some(()));
+    wait_until("the bystander still runs", SOON, || seen.exists());
     process.signal(Signal::TERM);
     assert_eq!(process.wait_exit(SOON), 0);
     let log: Vec<serde_json::Value> =

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use test_support::witness::{as_service, children, exists, watchdog};
 use test_support::{
     Flavour, Replica, ReplicaOptions, SOON, Server, ServerOptions, Servers, TempDir, binary, eventually, figure, run,
-    stays_true, with_timers,
+    stays_true, wait_until, with_timers,
 };
 
 const SETTINGS: [&str; 4] = ["--ttl", "2s", "--node-timeout", "400ms"];
@@ -108,7 +108,7 @@ fn exit_codes_and_signals_match_the_table() {
                 };
                 let replica = as_service(sh(options, &script)).start();
                 started(&replica);
-                eventually("the child has set its traps", SOON, || ready.join("ready").exists().then_some(()));
+                wait_until("the child has set its traps", SOON, || ready.join("ready").exists());
                 if let Action::Send(signal) = act {
                     test_support::witness::signal(replica.pid(), *signal);
                 }
@@ -237,7 +237,7 @@ fn a_child_and_its_watchdog_get_five_redleader_env_vars_and_no_secret() {
     assert_eq!(std::fs::read_to_string(&stdin).unwrap().trim(), own.to_str().unwrap());
     // Until the command sleeps, its dynamic loader may have a library open.
     let stat = || std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
-    eventually("the script's last command sleeps", SOON, || stat().contains("(sleep) S").then_some(()));
+    wait_until("the script's last command sleeps", SOON, || stat().contains("(sleep) S"));
     // The descriptors of the wrapper are passed on, and no others.
     let open = |pid: u32| -> Vec<String> {
         let files = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap();
@@ -336,7 +336,7 @@ fn on_lost_stop_restarts_the_child_after_the_next_election() {
     nodes[0].kill();
     let lost = replica.wait_for_message("stepped down", 1, SOON);
     assert_eq!(lost.text("reason"), "renew-timeout");
-    eventually("the child is gone", SOON, || (!exists(first)).then_some(()));
+    wait_until("the child is gone", SOON, || !exists(first));
     nodes[0].start_again(test_support::Data::Lost);
     let second = replica.wait_for_message("program started", 2, Duration::from_secs(30)).number("pid").unwrap();
     assert_ne!(u64::from(first), second);
@@ -374,7 +374,7 @@ fn hooks_run_before_and_after_the_child_and_also_without_one() {
         if has_child {
             expected.push(line("child"));
         }
-        eventually("the hooks have run", SOON, || (log(&directory) == expected).then_some(()));
+        wait_until("the hooks have run", SOON, || log(&directory) == expected);
         let keys = nodes.values(lock);
         assert!(keys[0].is_some());
         replica.term();
@@ -409,7 +409,7 @@ fn a_hook_that_fails_or_hangs_costs_the_leadership_before_a_child_starts() {
                 replica.logged("program started").iter().all(|line| line.text("program") != "child"),
                 "{lock}: a child started"
             );
-            eventually("the hook is gone", SOON, || children(replica.pid()).is_empty().then_some(()));
+            wait_until("the hook is gone", SOON, || children(replica.pid()).is_empty());
             // The replica waits before its next campaign, so that a healthy one can win.
             let second = replica.wait_elected(2, SOON);
             let first = &replica.logged("stepping down")[0];

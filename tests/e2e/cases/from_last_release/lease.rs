@@ -8,12 +8,13 @@ use crate::case::not_run;
 use crate::cluster::Cluster;
 use crate::lease_fixture::{LeaseFixture, Side};
 use crate::release::LONG;
-use test_support::{Account, Checker, Released, Replica, eventually, stays_true};
+use test_support::{Account, Checker, Released, Replica, stays_true, wait_until};
 
 pub fn both_directions(cluster: &Cluster) {
     for release in Released::tested().into_iter().filter(|release| release.has("lease")) {
         let Some(old) = release.binary() else { not_run("after scripts/build-binaries, which builds the releases") };
-        let fixture = |direction| LeaseFixture::new(cluster, &format!("k10-lease-{direction}-{}", release.position));
+        let fixture =
+            |direction| LeaseFixture::new(cluster, &format!("upgraded-lease-{direction}-{}", release.position));
         thread::scope(|scope| {
             scope.spawn(|| read_each_state(&fixture("upgrade"), &old, true));
             scope.spawn(|| read_each_state(&fixture("downgrade"), &old, false));
@@ -49,7 +50,7 @@ fn read_each_state(fixture: &LeaseFixture<'_>, old: &Path, old_writes: bool) {
         let status = standby.leader_json();
         status["holder"] == "leader" && status["holderKind"] == "redleader" && status["token"] == token
     };
-    eventually("the standbys report the leader", LONG, || standbys.iter().all(reports_leader).then_some(()));
+    wait_until("the standbys report the leader", LONG, || standbys.iter().all(reports_leader));
     stays_true("the standbys keep waiting", fixture.ttl * 3 / 2, || standbys.iter().all(reports_leader));
 
     // Reserved: a reader that ignored the reservation would let the higher priority win.

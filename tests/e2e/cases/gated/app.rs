@@ -9,7 +9,7 @@ use crate::pod::{self, SLOW_TIMEOUT};
 use crate::release::{LONG, ONE_NODE, Release};
 use crate::witness::Witness;
 use test_support::Report;
-use test_support::wait::{eventually, let_time_pass};
+use test_support::wait::{eventually, let_time_pass, wait_until};
 
 pub const PROBE: &str = "app.port=8080,app.readinessProbe.httpGet.port=app,app.readinessProbe.httpGet.path=/ready,\
                          app.readinessProbe.periodSeconds=1";
@@ -73,11 +73,11 @@ impl<'a> App<'a> {
     pub fn begin_rollout(&mut self, value: &str) {
         let old: Vec<String> = self.release.pods().iter().map(pod::name).collect();
         must_succeed("helm upgrade", self.release.upgrade(&[value], &["--no-hooks"]));
-        eventually("only the leader remains of the old pods", LONG, || {
+        wait_until("only the leader remains of the old pods", LONG, || {
             let pods = self.release.all_pods();
             let remaining = pods.iter().filter(|pod| old.contains(&pod::name(pod))).count();
             let started = pods.iter().filter_map(pod::report).count();
-            (remaining == 1 && started == old.len() + 1).then_some(())
+            remaining == 1 && started == old.len() + 1
         });
     }
 

@@ -16,7 +16,7 @@ use crate::traefik::Traefik;
 use crate::witness::Witness;
 use test_support::figures::figure;
 use test_support::fixed_rate::request_id;
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, wait_until};
 
 /// An application, and what `inject` needs to know about it.
 struct Subject<'a> {
@@ -85,7 +85,7 @@ fn check(release: &Release<'_>, subject: &Subject<'_>) {
     });
     let leader = name(&shell.settle("first"));
     routes.write_during(&format!("{namespace} x eviction of the leader"), &store, || {
-        eventually("the eviction is allowed", LONG, || (release.evict(&leader) == 201).then_some(()));
+        wait_until("the eviction is allowed", LONG, || release.evict(&leader) == 201);
         shell.settle("first");
     });
     shell.directory.write("app.yaml", &manifests.replace("revision: first", "revision: second"));

@@ -12,7 +12,7 @@ use crate::release::{LONG, Release};
 use crate::witness::Witness;
 use test_support::figures::figure;
 use test_support::scale;
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, wait_until};
 
 /// The defaults on a Lease.
 const TTL: Duration = Duration::from_secs(15);
@@ -68,7 +68,7 @@ fn resign(shell: &Shell<'_>, number: u64, successor: Successor) -> String {
     let callers = callers(shell);
     let app = pod::wait_for_process(&name(&leader), "server");
     pod::resign(pod::redleader(&name(&leader)), "5s");
-    eventually("the app has stopped", LONG, || (pod::process(&name(&leader), "server") != Some(app)).then_some(()));
+    wait_until("the app has stopped", LONG, || pod::process(&name(&leader), "server") != Some(app));
     callers.first_success_after(boot_ms());
     shell.settle("first");
     callers.wait_served();

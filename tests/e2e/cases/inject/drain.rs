@@ -8,7 +8,7 @@ use crate::release::{LONG, Release};
 use crate::witness::Witness;
 use test_support::assert_safe;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, wait_until};
 
 pub fn under_a_budget(cluster: &Cluster) {
     let releases = ["drain-deployment", "drain-statefulset"].map(|name| Release::new(cluster, name, &[]));
@@ -32,7 +32,7 @@ pub fn under_a_budget(cluster: &Cluster) {
     deployment.shell.run(&delete_pending.replace("my-app-ha", "drain-deployment-ha"));
     in_parallel(&subjects, |subject| {
         // The scheduler's delay of five minutes would exceed this wait.
-        eventually("both replicas have moved", LONG, || (subject.pods_on(SURVIVOR).len() == 2).then_some(()));
+        wait_until("both replicas have moved", LONG, || subject.pods_on(SURVIVOR).len() == 2);
         subject.settle(1);
         figure(subject.name(), &format!("the app answers again after {:.1} s", seconds_since(began)));
         subject.remove();

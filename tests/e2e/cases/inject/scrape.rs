@@ -13,7 +13,7 @@ use crate::cluster::Cluster;
 use crate::pod::{self, name};
 use crate::release::{LONG, Release};
 use test_support::Prometheus;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 
 const DENY_ALL: &str = "---
 apiVersion: networking.k8s.io/v1
@@ -35,8 +35,8 @@ pub fn under_a_network_policy(cluster: &Cluster) {
     shell.run(&format!("sed -i '{on_first_node}' app.yaml; echo '{DENY_ALL}' >> app.yaml; {apply}"));
     start_pods(&monitoring, [("stranger", "app: other"), ("prometheus", "app.kubernetes.io/name: prometheus")]);
     let leader = shell.settle("first");
-    eventually("other pods cannot read the metrics", LONG, || {
-        (!reaches(&monitoring, "stranger", &pod::endpoints(&leader))).then_some(())
+    wait_until("other pods cannot read the metrics", LONG, || {
+        !reaches(&monitoring, "stranger", &pod::endpoints(&leader))
     });
 
     let manifests = shell.run(&install_monitoring.replace("upgrade --install", "template"));

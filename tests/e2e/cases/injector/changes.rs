@@ -18,7 +18,7 @@ use crate::workload::Workload;
 use test_support::Released;
 use test_support::figures::figure;
 use test_support::scale;
-use test_support::wait::{eventually, let_time_pass};
+use test_support::wait::{eventually, let_time_pass, wait_until};
 
 /// Runs a check repeatedly during `work`, and once more afterwards. Returns the number of checks.
 fn during(work: impl FnOnce() + Send, sample: impl Fn()) -> usize {
@@ -128,9 +128,9 @@ fn replace_leader(workload: &Workload<'_>) {
 
 #[track_caller]
 fn wait_labelled(workload: &Workload<'_>, leader: &str) {
-    eventually("only the leader has the label", LONG, || {
+    wait_until("only the leader has the label", LONG, || {
         let leaders = workload.pods().into_iter().filter(|pod| role(pod) == Some("leader"));
-        (leaders.map(|pod| name(&pod)).collect::<Vec<_>>() == [leader]).then_some(())
+        leaders.map(|pod| name(&pod)).collect::<Vec<_>>() == [leader]
     });
 }
 
@@ -155,8 +155,8 @@ pub fn uninstall_and_reinstall(workload: &Workload<'_>) {
     rejected(cluster, &release.name, &pod(Some("x"), &json!({})), advice);
     cluster.kubectl(&["scale", "-n", &release.name, "deployment/seven", "--replicas=3"]);
     for (owner, word) in [("deployment", "ReplicaFailure"), ("replicaset", advice)] {
-        eventually("the owner reports the reason", LONG, || {
-            cluster.kubectl(&["describe", owner, "-n", &release.name, "-l", "app=seven"]).contains(word).then_some(())
+        wait_until("the owner reports the reason", LONG, || {
+            cluster.kubectl(&["describe", owner, "-n", &release.name, "-l", "app=seven"]).contains(word)
         });
     }
     assert_eq!(workload.pods().len(), 2, "no pod without a sidecar");

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::cases::component::template;
 use crate::cluster::Cluster;
 use crate::release::{LONG, Release};
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 
 /// Returns a pod with an optional inject label and these annotations.
 pub fn pod(lock: Option<&str>, annotations: &Value) -> Value {
@@ -119,7 +119,7 @@ pub fn adaptations(cluster: &Cluster) {
     // The annotation simulates OpenShift, which is not available here.
     assert_eq!(sidecar(&plain)["securityContext"]["runAsUser"], 65532);
     cluster.kubectl(&["annotate", "namespace", namespace, "openshift.io/sa.scc.uid-range=1000650000/10000"]);
-    eventually("no user id", LONG, || sidecar(&plain)["securityContext"]["runAsUser"].is_null().then_some(()));
+    wait_until("no user id", LONG, || sidecar(&plain)["securityContext"]["runAsUser"].is_null());
 
     cluster.kubectl(&["create", "quota", "-n", namespace, "limits", "--hard=limits.cpu=4,limits.memory=1Gi"]);
     rejected(cluster, namespace, &plain, "must specify limits.cpu");

@@ -6,7 +6,7 @@ use crate::api_proxy::API_PORT;
 use crate::cluster::Cluster;
 use crate::lease_fixture::{LeaseFixture, Side};
 use crate::release::LONG;
-use test_support::wait::eventually;
+use test_support::wait::wait_until;
 use test_support::{Account, LogLine, Output, Replica};
 
 const NODE: &str = "lease lease-commands/my-app";
@@ -74,7 +74,7 @@ fn handovers(fixture: &LeaseFixture<'_>, a: &Replica, b: &Replica, c: &Replica) 
 }
 
 fn dead_and_foreign_holders(fixture: &LeaseFixture<'_>) {
-    eventually("status reports no leader", LONG, || (fixture.command(&["status"]).code == 1).then_some(()));
+    wait_until("status reports no leader", LONG, || fixture.command(&["status"]).code == 1);
     assert_output(&fixture.command(&["wait", "--timeout", "1s"]), 1, &[]);
     assert_eq!(job(fixture), "done", "a dead holder does not block a job");
     let _client_go = fixture.start(Side::ClientGo, "theirs", &[]);
@@ -91,5 +91,5 @@ fn config_errors(fixture: &LeaseFixture<'_>) {
     assert_output(&fixture.command(&["doctor"]), 64, &["watch", "add to its Role"]);
     let without = fixture.options(Side::Redleader, "without", API_PORT).start();
     without.wait_for_log("the missing permissions", LONG, |line| line.message().starts_with("rights are missing"));
-    eventually("/readyz reports the reason", LONG, || without.readyz().1.contains("grant get, watch").then_some(()));
+    wait_until("/readyz reports the reason", LONG, || without.readyz().1.contains("grant get, watch"));
 }

@@ -10,7 +10,7 @@ use crate::witness::Witness;
 use crate::workload::Workload;
 use test_support::assert_safe;
 use test_support::figures::figure;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 
 pub fn chart(cluster: &Cluster) {
     values(cluster);
@@ -22,7 +22,7 @@ pub fn chart(cluster: &Cluster) {
         let store = format!("lease.enabled={is_lease}");
         fails_with(&release.upgrade(&[&store], &[]), &["moves between Redis nodes and a Lease", "allReplicasStopped"]);
         release.scale(0);
-        eventually("all pods are gone", LONG, || release.all_pods().is_empty().then_some(()));
+        wait_until("all pods are gone", LONG, || release.all_pods().is_empty());
         must_succeed("upgrade", release.upgrade(&["allReplicasStopped=true"], &["--force-conflicts"]));
         release.values.pop();
         tokens.push(token_of(&release));
@@ -44,9 +44,9 @@ fn token_of(release: &Release<'_>) -> u64 {
 fn needs_nothing_else(release: &Release<'_>) {
     release.wait_serving(&release.service());
     release.helm(&["test"]);
-    eventually("only the app's pods are there", LONG, || {
+    wait_until("only the app's pods are there", LONG, || {
         let pods = release.cluster.list(&format!("/api/v1/namespaces/{}/pods", release.name));
-        (pods.len() == 2).then_some(())
+        pods.len() == 2
     });
     let manifest = release.helm(&["get", "manifest"]);
     assert!(!manifest.contains("Secret") && !manifest.contains("secret:"), "{manifest}");

@@ -12,7 +12,7 @@ use crate::api_proxy::API_PORT;
 use crate::cluster::Cluster;
 use crate::lease_fixture::{LeaseFixture, Side};
 use crate::release::LONG;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 use test_support::{HttpClient, Output};
 
 /// The exit codes of `doctor`.
@@ -55,7 +55,7 @@ fn assert_named(fixture: &LeaseFixture<'_>, flags: &[&str], cause: &str) {
     assert_output(&doctor(fixture, flags), NOT_USABLE, &[cause]);
     let options = fixture.options(Side::Redleader, &fixture.namespace, API_PORT);
     let replica = options.args(flags.iter().copied()).start();
-    eventually(&format!("/readyz reports {cause:?}"), LONG, || replica.readyz().1.contains(cause).then_some(()));
+    wait_until(&format!("/readyz reports {cause:?}"), LONG, || replica.readyz().1.contains(cause));
 }
 
 fn healthy(fixture: &LeaseFixture<'_>) {

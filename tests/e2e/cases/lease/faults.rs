@@ -10,7 +10,7 @@ use crate::cluster::Cluster;
 use crate::lease_fixture::{Contender, LeaseFixture, Side};
 use crate::release::LONG;
 use test_support::figures::figure;
-use test_support::wait::{boot_micros, eventually, let_time_pass};
+use test_support::wait::{boot_micros, let_time_pass, wait_until};
 use test_support::{Checker, Rng, percentile, scale};
 
 /// A second API server that no other case uses.
@@ -95,9 +95,9 @@ impl Fault {
 
 fn start_server(cluster: &Cluster, fixture: &LeaseFixture<'_>) {
     cluster.part("start", SERVER);
-    eventually("the API server answers", LONG, || {
+    wait_until("the API server answers", LONG, || {
         let_time_pass("the starting API server needs the CPUs", Duration::from_millis(300));
-        (fixture.command(&["wait", "--for", "quorum", "--timeout", "1s"]).code == 0).then_some(())
+        fixture.command(&["wait", "--for", "quorum", "--timeout", "1s"]).code == 0
     });
 }
 

@@ -17,7 +17,7 @@ use crate::cluster::{Cluster, seconds_since};
 use crate::lease_fixture::{LeaseFixture, Side};
 use crate::release::LONG;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
 use test_support::{Account, Process, Replica, Scale, binary, run, scale};
 
 /// A plugin's behaviour, and the time for which a leader has to live with it.
@@ -150,7 +150,7 @@ fn leads_and_leaves(laptop: &Laptop, config: &Value, while_leading: impl FnOnce(
 fn revoked_token(laptop: &Laptop) {
     let user = laptop.plugin("revoked", r#"if [ -e logged-in ]; then token; else status '"token": "revoked"'; fi"#);
     let replica = laptop.replica("a", &laptop.kubeconfig(&user)).args(["--ttl", "5s"]).start();
-    eventually("the plugin runs again", LONG, || (laptop.runs("revoked") > 1).then_some(()));
+    wait_until("the plugin runs again", LONG, || laptop.runs("revoked") > 1);
     // These counts follow from the pause of one second, or of half the time since the first 401.
     let (seconds, most) = scale().pick((5, 5), (30, 9));
     let before = laptop.runs("revoked");
@@ -244,8 +244,6 @@ pub fn hanging(cluster: &Cluster) {
     }
     for pid in laptop.read("children").lines() {
         // A killed process that is not reaped yet has no executable.
-        eventually("the plugin's child is killed", LONG, || {
-            (!Path::new("/proc").join(pid).join("exe").exists()).then_some(())
-        });
+        wait_until("the plugin's child is killed", LONG, || !Path::new("/proc").join(pid).join("exe").exists());
     }
 }

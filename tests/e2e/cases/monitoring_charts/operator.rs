@@ -12,7 +12,7 @@ use crate::pod::name;
 use crate::release::LONG;
 use test_support::Prometheus;
 use test_support::figures::figure;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 
 /// The path of the monitoring chart in the repository.
 pub const CHART: &str = "charts/redleader-monitoring";
@@ -114,9 +114,11 @@ pub fn check_overview(prometheus: &Prometheus, namespace: &str, lock: &str, lead
         variables.iter().fold(query, |query, (variable, value)| query.replace(variable, value))
     });
 
-    eventually("the panel names only the leader", LONG, || {
-        matches!(&prometheus.query(&holder)[..], [(labels, _)] if labels["holder"] == leader).then_some(())
-    });
+    wait_until(
+        "the panel names only the leader",
+        LONG,
+        || matches!(&prometheus.query(&holder)[..], [(labels, _)] if labels["holder"] == leader),
+    );
     let latency = eventually("the panel has a latency", LONG, || prometheus.value(&latency));
     assert!(latency > 0.0, "{latency}");
     figure(&format!("Overview in {namespace}"), &format!("the holder is {leader}, and an extend takes {latency:.4} s"));

@@ -14,7 +14,7 @@ use crate::pod::{condition, name};
 use crate::release::{LONG, Release};
 use crate::witness::Witness;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, stays_true};
+use test_support::wait::{boot_ms, stays_true, wait_until};
 
 const TTL: Duration = Duration::from_secs(8);
 
@@ -32,13 +32,13 @@ fn place(cordoned: &str, releases: [(&Release<'_>, usize); 2], replicas: usize) 
     });
     let other = if cordoned == LOST { SURVIVOR } else { LOST };
     for (release, nodes) in releases {
-        eventually("the pods exist", LONG, || (release.pods_of("node").len() == nodes).then_some(()));
+        wait_until("the pods exist", LONG, || release.pods_of("node").len() == nodes);
     }
     cluster.kubectl(&["uncordon", other]);
     for (release, nodes) in releases {
-        eventually("the pods are placed", LONG, || {
+        wait_until("the pods are placed", LONG, || {
             let pods = [release.pods_of("node"), release.pods()].concat();
-            (pods.iter().filter(|pod| pod["spec"]["nodeName"].is_string()).count() == nodes + replicas).then_some(())
+            pods.iter().filter(|pod| pod["spec"]["nodeName"].is_string()).count() == nodes + replicas
         });
     }
 }
@@ -46,13 +46,13 @@ fn place(cordoned: &str, releases: [(&Release<'_>, usize); 2], replicas: usize) 
 /// Installs a release while both Kubernetes nodes are cordoned, and waits until the scheduler has rejected its pods.
 fn install_unscheduled(release: &Release<'_>) {
     release.install();
-    eventually("the Redis pods are unschedulable", LONG, || {
+    wait_until("the Redis pods are unschedulable", LONG, || {
         let pods = release.pods_of("node");
         // After the API server outage of the previous stage, the scheduler can learn of the cordon late.
         for placed in pods.iter().filter(|pod| pod["spec"]["nodeName"].is_string()) {
             release.cluster.request("DELETE", &release.pod_path(&name(placed)), "");
         }
-        (pods.iter().filter(|pod| condition(pod, "PodScheduled") == Some("False")).count() == 3).then_some(())
+        pods.iter().filter(|pod| condition(pod, "PodScheduled") == Some("False")).count() == 3
     });
 }
 
@@ -103,7 +103,7 @@ pub fn bundled(cluster: &Cluster) {
 
 fn move_leader_to_lost_node(release: &Release<'_>) {
     let leader = release.settle(3);
-    eventually("all Redis nodes can vote", LONG, || (release.nodes_ready() == 3).then_some(()));
+    wait_until("all Redis nodes can vote", LONG, || release.nodes_ready() == 3);
     let wanted = name(&release.pods().into_iter().find(is_on_lost_node).expect("a replica was placed there"));
     if leader != wanted {
         manual::run(release, &format!("kubectl exec {leader} -c redleader -- /redleader resign --to {wanted}"));

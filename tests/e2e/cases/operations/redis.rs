@@ -16,7 +16,7 @@ use crate::released::{chart_of, tag};
 use crate::witness::Witness;
 use test_support::Released;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually};
+use test_support::wait::{boot_ms, eventually, wait_until};
 
 const GUIDE: &str = "guides/helm-chart.md";
 const WAIT_FOR_NODES: &str = "kubectl rollout status statefulset/my-app-redleader-nodes --timeout=5m";
@@ -106,7 +106,7 @@ pub fn upgrade(cluster: &Cluster) {
 fn node_with_data<'a>(cluster: &'a Cluster, name: &str, values: &[&str]) -> Release<'a> {
     let release = Release::new(cluster, name, &[&[ONE_NODE, "replicas=0,ttl=1s"], values].concat());
     release.install();
-    eventually("the Redis node is Ready", LONG, || (release.nodes_ready() == 1).then_some(()));
+    wait_until("the Redis node is Ready", LONG, || release.nodes_ready() == 1);
     send_command(&release.node_addresses()[0], &release.password(), "CONFIG SET appendfsync always\nSET token 7");
     release
 }

@@ -13,7 +13,7 @@ use crate::pod::{self, name};
 use crate::release::{LONG, ONE_NODE, Release};
 use crate::witness::Witness;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
 use test_support::{Scale, scale};
 
 /// A backend's name, and the value that selects it.
@@ -124,7 +124,7 @@ fn resign_to_unready_pod(release: &mut Release<'_>, leader: &str) -> usize {
     let standbys = release.pods().into_iter().map(|pod| name(&pod)).filter(|pod| pod != leader);
     let apps: Vec<u32> = standbys.map(|pod| pod::wait_for_process(&pod, "server")).collect();
     apps.iter().for_each(|app| pod::signal(*app, Signal::STOP));
-    eventually("only the leader is Ready", LONG, || (release.ready() == [leader]).then_some(()));
+    wait_until("only the leader is Ready", LONG, || release.ready() == [leader]);
     pod::resign(pod::redleader(leader), "5s");
     let successor = release.next_leader(&[leader]);
     eventually("the successor has its label", LONG, || release.role(&successor).filter(|role| role == "leader"));
@@ -139,7 +139,7 @@ fn delete(release: &mut Release<'_>, leader: &str) -> usize {
 }
 
 fn evict(release: &mut Release<'_>, leader: &str) -> usize {
-    eventually("the eviction is allowed", LONG, || (release.evict(leader) == 201).then_some(()));
+    wait_until("the eviction is allowed", LONG, || release.evict(leader) == 201);
     3
 }
 
@@ -157,7 +157,7 @@ fn roll_back(release: &mut Release<'_>, _: &str) -> usize {
 pub fn replace_pods(release: &mut Release<'_>, helm: impl FnOnce(&mut Release<'_>) -> String) -> usize {
     let old: Vec<String> = release.pods().iter().map(name).collect();
     helm(release);
-    eventually("all pods are replaced", LONG, || old.iter().all(|pod| release.pod(pod).is_none()).then_some(()));
+    wait_until("all pods are replaced", LONG, || old.iter().all(|pod| release.pod(pod).is_none()));
     3
 }
 

@@ -12,7 +12,7 @@ use crate::pod::{self, name};
 use crate::release::{LONG, ONE_NODE, Release};
 use crate::witness::Witness;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::wait::{boot_ms, let_time_pass, wait_until};
 
 /// A lost pod does not even reset connections, so callers with a longer timeout would measure only that timeout.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -79,7 +79,7 @@ pub fn place_leader(release: &Release<'_>) {
     let leader = steady(release, 2);
     if !is_placed(release) {
         pod::resign(pod::redleader(&leader), "5s");
-        eventually("the other replica leads", LONG, || is_placed(release).then_some(()));
+        wait_until("the other replica leads", LONG, || is_placed(release));
         steady(release, 2);
     }
 }

@@ -11,7 +11,7 @@ use crate::cluster::Cluster;
 use crate::firewall::Firewall;
 use crate::pod;
 use crate::release::LONG;
-use test_support::wait::eventually;
+use test_support::wait::wait_until;
 
 /// Most of the two minutes that the slow apps need.
 const SLOW_PHASE: Duration = Duration::from_secs(115);
@@ -22,7 +22,7 @@ pub fn one_failed_probe(cluster: &Cluster) {
     let leader = Leader::of(&app);
 
     let firewall = Firewall::against_probes(pod::address(&leader.pod));
-    eventually("the leader is not Ready", LONG, || app.release.ready().is_empty().then_some(()));
+    wait_until("the leader is not Ready", LONG, || app.release.ready().is_empty());
     drop(firewall);
 
     leader.assert_stays(SHORT_GAP);

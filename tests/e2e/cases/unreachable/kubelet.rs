@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 use crate::endpoint_watch::EndpointWatch;
 use crate::pod;
 use crate::release::LONG;
-use test_support::wait::{eventually, let_time_pass};
+use test_support::wait::{eventually, let_time_pass, wait_until};
 
 const LEASE: &str = "lease.enabled=true";
 /// Puts half of the replicas on each Kubernetes node.
@@ -156,10 +156,10 @@ pub fn runbook(cluster: &Cluster) {
     in_parallel([(on_redis, "On Redis nodes"), (on_lease, "On a Lease")], |(Placed { app, leader }, heading)| {
         leader.assert_stays(SHORT_GAP);
         let steps = format!("LOCK=job POD={}\n{}", leader.name, manual::commands(PAGE, heading));
-        eventually("another replica wins", 3 * LONG, || {
+        wait_until("another replica wins", 3 * LONG, || {
             manual::run(&app.release, &steps);
             eventually("the leader steps down", LONG, || pod::report(&leader.pod).filter(|it| !pod::leads(it)));
-            (app.release.next_leader(&[]) != leader.name).then_some(())
+            app.release.next_leader(&[]) != leader.name
         });
         wait_for_answer(&app, &[&leader.name]);
         app.finish();

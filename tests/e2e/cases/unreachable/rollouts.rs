@@ -12,7 +12,7 @@ use crate::endpoint_watch::EndpointWatch;
 use crate::pod;
 use crate::release::LONG;
 use test_support::figures::figure;
-use test_support::wait::{boot_ms, eventually, within};
+use test_support::wait::{boot_ms, eventually, wait_until, within};
 
 /// The readiness gate of a load balancer.
 const BALANCER: &str = "example.com/balancer";
@@ -68,9 +68,9 @@ fn unready_mesh(cluster: &Cluster) {
     };
 
     roll_out(1);
-    eventually("both new apps are ready", LONG, || {
+    wait_until("both new apps are ready", LONG, || {
         let new = app.release.pods().into_iter().filter(|pod| pod["spec"]["initContainers"][1].is_object());
-        (new.filter(|pod| pod["status"]["containerStatuses"][0]["ready"] == true).count() == 2).then_some(())
+        new.filter(|pod| pod["status"]["containerStatuses"][0]["ready"] == true).count() == 2
     });
     old.assert_stays(GRACE);
 

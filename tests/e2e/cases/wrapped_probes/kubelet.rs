@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, NODE};
 use crate::pod;
 use crate::release::{LONG, Release, chart, dry_run, render};
 use test_support::figures::figure;
-use test_support::wait::{eventually, let_time_pass};
+use test_support::wait::{let_time_pass, wait_until};
 
 /// About twice the start budget of 3 × 3 s and the three failures that count after it.
 const OBSERVATION: Duration = Duration::from_secs(40);
@@ -75,7 +75,7 @@ pub fn same_verdicts(cluster: &Cluster) {
     cluster.apply(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}).to_string());
 
     for (name, _, _) in &rows {
-        eventually("each container leads", LONG, || has_logged(&release, name, "elected").then_some(()));
+        wait_until("each container leads", LONG, || has_logged(&release, name, "elected"));
     }
     let_time_pass("a probe that fails reaches its threshold", OBSERVATION);
     let pod = release.pod("probes").expect("the pod");

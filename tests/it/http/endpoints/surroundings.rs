@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use super::options;
-use test_support::{BRIEF, Data, HttpConnection, Port, Process, Servers, TempDir, binary, eventually, run};
+use test_support::{BRIEF, Data, HttpConnection, Port, Process, Servers, TempDir, binary, eventually, run, wait_until};
 
 #[test]
 #[ignore = "needs redis-server"]
@@ -35,7 +35,7 @@ fn users_that_a_namespace_does_not_map_cannot_use_control_as_root() {
         command.args(["--reuid", uid, "--"]).arg(&copy).args(["drain", "--listen", &port.address()]);
         run("drain", command, BRIEF)
     };
-    eventually("its own user can drain it", BRIEF, || (drain("0").code == 0).then_some(()));
+    wait_until("its own user can drain it", BRIEF, || drain("0").code == 0);
     for uid in ["1234", "65534"] {
         let rejected = drain(uid);
         assert!(rejected.stderr.contains("status 403"), "{rejected:?}");

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use test_support::{LogLine, Port, Process, binary, eventually, run};
+use test_support::{LogLine, Port, Process, binary, run, wait_until};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -46,10 +46,10 @@ impl Sidecar {
 
     /// Retries a command until it succeeds, because `resign` fails if the sidecar has lost the lock on a busy host.
     pub fn run_command(&self, arguments: &[&str]) {
-        eventually(&format!("{arguments:?} succeeds"), TIMEOUT, || {
+        wait_until(&format!("{arguments:?} succeeds"), TIMEOUT, || {
             let mut command = Command::new(binary());
             command.args(arguments).args(["--listen", &self.address()]);
-            (run(arguments[0], command, TIMEOUT).code == 0).then_some(())
+            run(arguments[0], command, TIMEOUT).code == 0
         });
     }
 

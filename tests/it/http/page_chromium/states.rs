@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde_json::json;
 use test_support::{
-    Browser, Data, FakeApiFault, FakeKubernetes, Page, Replica, ReplicaOptions, SLOW, Servers, Timers, boot_ms,
-    eventually, figure, lease_path, stays_true, with_timers_from,
+    Browser, Data, FakeApiFault, FakeKubernetes, Page, Replica, ReplicaOptions, SLOW, Servers, Timers, boot_ms, figure,
+    lease_path, stays_true, wait_until, with_timers_from,
 };
 
 use super::{LIGHT, open, replicas, save_screenshot, shows};
@@ -31,9 +31,7 @@ fn two_tabs<'a>(browser: &'a Browser, replica: &Replica) -> [Page<'a>; 2] {
 }
 
 fn shows_visibility(page: &Page<'_>, state: &str) {
-    eventually(&format!("the tab is {state}"), SLOW, || {
-        (page.evaluate("document.visibilityState") == state).then_some(())
-    });
+    wait_until(&format!("the tab is {state}"), SLOW, || page.evaluate("document.visibilityState") == state);
 }
 
 fn colour(page: &Page<'_>, selector: &str) -> String {

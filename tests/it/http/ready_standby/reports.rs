@@ -7,15 +7,11 @@ fn is_unready(replica: &Replica) -> bool {
 }
 
 fn listing(nodes: &Servers) -> String {
-    let mut command = std::process::Command::new(test_support::binary());
-    command.env_clear().args(["replicas", "--lock=probed", "--redis", &nodes.urls().join(",")]);
-    String::from_utf8(command.output().unwrap().stdout).unwrap()
+    redleader(&["replicas", "--lock=probed", "--redis", &nodes.urls().join(",")], &[]).stdout
 }
 
 fn page(replica: &Replica) -> String {
-    let mut stream = std::net::TcpStream::connect(replica.address()).unwrap();
-    stream.write_all(b"GET / HTTP/1.0\r\nAccept: text/html\r\n\r\n").unwrap();
-    std::io::read_to_string(stream).unwrap()
+    replica.connect().unwrap().request("GET", "/", "Accept: text/html\r\n").unwrap().body
 }
 
 #[test]
@@ -29,19 +25,19 @@ fn a_failing_app_shows_in_the_gauge_the_page_and_the_count() {
     let b = other.sidecar(&nodes, "b").start();
 
     let reason = "the app's probe has not passed";
-    eventually("the standby is listed", SLOW, || listing(&nodes).contains(reason).then_some(()));
+    wait_until("the standby is listed", SLOW, || listing(&nodes).contains(reason));
     assert!(listing(&nodes).contains("2 replicas answered; 0 standbys can take over"), "{}", listing(&nodes));
     assert_eq!(row_by(&test_support::binary(), &nodes, "b")["unready"], reason);
     assert!(page(&b).contains("Standby, not ready to take over") && page(&b).contains("probe has not passed"));
     assert!(is_unready(&b) && !is_unready(&a));
 
     own.pass(&[]);
-    eventually("the leader is unready", SLOW, || is_unready(&a).then_some(()));
+    wait_until("the leader is unready", SLOW, || is_unready(&a));
     assert!(page(&a).contains("Holds the lock, but is not ready"));
 
     a.command(&["drain"]);
     other.pass(&["/ready"]);
-    eventually("neither is unready", SLOW, || (!is_unready(&a) && !is_unready(&b)).then_some(()));
+    wait_until("neither is unready", SLOW, || !is_unready(&a) && !is_unready(&b));
     assert!(page(&b).contains("Standby, ready to take over"));
 }
 
@@ -53,7 +49,7 @@ fn healthy_wrappers_are_not_unready_even_in_a_cooldown() {
     let a = wrapper("a").start();
     a.wait_elected(1, SLOW);
     let b = wrapper("b").start();
-    eventually("the standby counts", SLOW, || listing(&nodes).contains("1 standby can take over").then_some(()));
+    wait_until("the standby counts", SLOW, || listing(&nodes).contains("1 standby can take over"));
 
     a.command(&["resign", "--for=10m"]);
     b.wait_elected(1, SLOW);

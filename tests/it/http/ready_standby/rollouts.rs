@@ -74,13 +74,13 @@ fn a_rollout_replaces_a_leader_whose_probe_fails_now_and_then() {
     let new = working.sidecar(&nodes, "new").args(["--revision=new"]).start();
 
     let mut failures = 0;
-    eventually("the new revision leads", LONG, || {
+    wait_until("the new revision leads", LONG, || {
         failures += 1;
         flaky.pass(&[]);
         old.wait_for_message("app not detected", failures, SLOW);
         flaky.pass(&["/ready"]);
         let_time_pass("the probe passes", Duration::from_secs(8));
-        new.leads().then_some(())
+        new.leads()
     });
     assert_eq!(old.wait_for_message("handing over to a ready standby", 1, SLOW).text("cause"), "rollout");
 }

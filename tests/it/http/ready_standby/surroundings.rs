@@ -35,7 +35,7 @@ fn detection_reads_the_tcp_table_only_if_sock_diag_fails_with_strace_as_root() {
 
         let tracer = trace_detection(replica.pid(), has_sock_diag);
         let opened = |path: &str| tracer.stderr().iter().filter(|line| line.text.contains(path)).count();
-        eventually("three detections have begun", SLOW, || (opened("/proc/self/fd") >= 3).then_some(()));
+        wait_until("three detections have begun", SLOW, || opened("/proc/self/fd") >= 3);
         assert_eq!(opened("/proc/self/net/tcp") == 0, has_sock_diag);
         assert!(replica.logged("app not detected").is_empty());
 

@@ -4,7 +4,7 @@ use std::slice;
 use std::time::Duration;
 
 use super::database::{Database, Session, is_rejected, is_retryable};
-use test_support::{LONG, assert_safe, eventually, violation};
+use test_support::{LONG, assert_safe, violation, wait_until};
 
 /// A new lock and an empty journal.
 struct Case<'a> {
@@ -186,9 +186,9 @@ fn old_leader_starts_another_transaction(case: &mut Case) {
     case.block(&mut new, 2);
     late.send_begin(&case.lock, 1);
     let lock = &case.lock;
-    eventually("the old leader queues", LONG, || {
+    wait_until("the old leader queues", LONG, || {
         assert_safe!(late.poll(Duration::ZERO).is_none(), "{lock}: the old leader overtook the new one");
-        case.observer.blocked().contains(&late.id).then_some(())
+        case.observer.blocked().contains(&late.id)
     });
     open.ok("COMMIT");
     new.send("COMMIT");

@@ -12,7 +12,7 @@ use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
 
 use super::terminal::{CTRL_S, Terminal};
 use test_support::witness::program_after_setup;
-use test_support::{ReplicaOptions, TempDir, eventually, let_time_pass};
+use test_support::{ReplicaOptions, TempDir, eventually, let_time_pass, wait_until};
 
 /// The kind of reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,10 +73,10 @@ impl Stderr {
         let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
         // Open a new file description, so that only our writes are non-blocking.
         let mut file = File::from(open(&self.path, flags, Mode::empty()).unwrap());
-        eventually("writes to the log would block", Duration::from_secs(10), || {
+        wait_until("writes to the log would block", Duration::from_secs(10), || {
             while self.pipe.is_some() && file.write(&[b'\n'; 4096]).is_ok() {}
             let mut writable = [PollFd::new(&file, PollFlags::OUT)];
-            (poll(&mut writable, Some(&Timespec { tv_sec: 0, tv_nsec: 0 })).unwrap() == 0).then_some(())
+            poll(&mut writable, Some(&Timespec { tv_sec: 0, tv_nsec: 0 })).unwrap() == 0
         });
     }
 

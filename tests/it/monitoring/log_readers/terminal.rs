@@ -11,7 +11,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{Mode, OFlags, open};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 
-use test_support::eventually;
+use test_support::wait_until;
 
 /// Interrupt the foreground job.
 pub const CTRL_C: &str = "\x03";
@@ -71,7 +71,7 @@ impl Terminal {
     /// Waits until the output contains `text` at least `n` times.
     #[track_caller]
     pub fn wait_shown(&self, text: &str, n: usize, deadline: Duration) {
-        let is_shown = || (self.shown().matches(text).count() >= n).then_some(());
-        eventually(&format!("the terminal shows {text:?} {n} times"), deadline, is_shown);
+        let is_shown = || self.shown().matches(text).count() >= n;
+        wait_until(&format!("the terminal shows {text:?} {n} times"), deadline, is_shown);
     }
 }

@@ -13,7 +13,7 @@ use crate::tools::doctor::{Found, fake};
 use test_support::locker::wait;
 use test_support::{
     Answer, Certificates, Flavour, Imitation, Port, Process, Proxy, SLOW, Server, ServerOptions, Servers, ShiftedClock,
-    TempDir, cache, eventually,
+    TempDir, cache, eventually, wait_until,
 };
 
 const RUN: &str = "0123456789abcdef0123456789abcdef01234567";
@@ -64,9 +64,7 @@ fn a_fake_that_denies_info_in_scripts_loses_its_vote_when_demoted() {
     let mut lock_client = LockClient::connected("job", patient(&node.url()));
     assert!(!lock_client.answer(lock_check()).quarantined);
     is_demoted.store(true, Ordering::SeqCst);
-    eventually("the client detects the demotion", SLOW, || {
-        (lock_client.failure(lock_check()) == Kind::Readonly).then_some(())
-    });
+    wait_until("the client detects the demotion", SLOW, || lock_client.failure(lock_check()) == Kind::Readonly);
 }
 
 /// All real servers here run scripts atomically, so the proxy inserts the other client's SET into the script.
@@ -82,7 +80,7 @@ fn an_imitated_server_that_lets_another_client_into_a_script_grants_nothing() {
             Imitation::Instead(words.iter().map(|word| String::from_utf8_lossy(word).replace(SET, &raced)).collect())
         });
         let mut lock_client = LockClient::connected("job", patient(&proxy.url()));
-        eventually("the quarantine ends", SLOW, || (!lock_client.answer(lock_check()).quarantined).then_some(()));
+        wait_until("the quarantine ends", SLOW, || !lock_client.answer(lock_check()).quarantined);
         assert_eq!(lock_client.failure(what), Kind::Exact(Cause::NotAtomic));
     }
 }
@@ -95,12 +93,12 @@ fn without_unsubscribe_permission_an_ending_election_keeps_the_other_subscriptio
         send(&nodes[0], &["ACL", "SETUSER", "default", "-unsubscribe"]);
         let start = |lock: &str| {
             let elector = Elector::builder(lock, nodes.urls()).start().unwrap();
-            eventually("the elector subscribes", SLOW, || (nodes.listening(lock) == [1]).then_some(()));
+            wait_until("the elector subscribes", SLOW, || nodes.listening(lock) == [1]);
             elector
         };
         let (_stays, ends) = (start("stays"), start("ends"));
         wait(ends.shutdown()).unwrap();
-        eventually("UNSUBSCRIBE is denied", SLOW, || (!nodes[0].cli(&["ACL", "LOG"]).list().is_empty()).then_some(()));
+        wait_until("UNSUBSCRIBE is denied", SLOW, || !nodes[0].cli(&["ACL", "LOG"]).list().is_empty());
         let _later = start("later");
         assert_eq!(nodes.listening("stays"), [1]);
     }

@@ -1,7 +1,7 @@
 //! Redis 7.2.0 to 7.2.4 store a round Lua number with an exponent.
 
 use super::{STATE, candidate, send, server};
-use test_support::{Flavour, Imitation, Proxy, SLOW, eventually};
+use test_support::{Flavour, Imitation, Proxy, SLOW, wait_until};
 
 /// A script prelude that imitates the worst case of such a server, by corrupting every number that is passed to a
 /// command.
@@ -34,11 +34,11 @@ fn no_script_passes_a_lua_number_to_a_command() {
     });
     let monitor = node.monitor();
     let wait_for = |command: &str, count: usize| {
-        eventually(command, SLOW, || {
+        wait_until(command, SLOW, || {
             let calls: Vec<_> = monitor.lines().into_iter().filter(|line| line.is_script()).collect();
             let corrupted = calls.iter().find(|call| call.args.iter().any(|word| word == "a number"));
             assert!(corrupted.is_none(), "{corrupted:?}");
-            (calls.iter().filter(|call| call.name == command).count() >= count).then_some(())
+            calls.iter().filter(|call| call.name == command).count() >= count
         });
     };
     // Imitate a clock that stepped back, so that a lock check also writes.

@@ -3,7 +3,7 @@
 use super::{STATE, TTL, candidate, follow, promote, send, server, wait_for_holder};
 use crate::tools::doctor::Found;
 use test_support::{
-    Checker, Flavour, Mode, Proxy, Replica, SLOW, Server, boot_ms, eventually, figure, let_time_pass, scale,
+    Checker, Flavour, Mode, Proxy, Replica, SLOW, Server, boot_ms, figure, let_time_pass, scale, wait_until,
 };
 
 struct Scene {
@@ -98,9 +98,9 @@ fn a_replica_that_accepts_writes_has_no_vote() {
         send(&scene.node, &["CONFIG", "SET", "replica-read-only", "no"]);
         let _primary = scene.demote();
         scene.standby.cont();
-        eventually("the standby checks the lock", SLOW, || {
+        wait_until("the standby checks the lock", SLOW, || {
             let (status, reason) = scene.standby.readyz();
-            (status == 200 || reason.contains("readonly")).then_some(())
+            status == 200 || reason.contains("readonly")
         });
         let at = boot_ms();
         promote(&scene.node);

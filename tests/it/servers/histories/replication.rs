@@ -2,7 +2,7 @@
 
 use super::{STATE, candidate, demote, follow, promote, send, server, wait_for_extend, wait_for_holder, wait_for_info};
 use crate::contract::version_skew::last_release;
-use test_support::{Checker, Flavour, ReplicaOptions, Rng, SLOW, Server, eventually, figure, scale};
+use test_support::{Checker, Flavour, ReplicaOptions, Rng, SLOW, Server, figure, scale, wait_until};
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
@@ -43,7 +43,7 @@ fn the_leader_survives_replica_changes_expired_backlogs_and_closed_connections()
     let leader = ReplicaOptions::new("job", "leader", &urls).args(often).start();
     leader.wait_elected(1, SLOW);
     let standby = ReplicaOptions::new("job", "standby", &urls).start();
-    eventually("all nodes vote", SLOW, || (leader.metric("node_quarantined", &[]) == 0.0).then_some(()));
+    wait_until("all nodes vote", SLOW, || leader.metric("node_quarantined", &[]) == 0.0);
     let (mut rng, count) = (Rng::seeded("replication"), scale().pick(4, 200));
     for event in EVENTS.into_iter().chain((0..count).map(|_| *rng.pick(&EVENTS))) {
         // Inject the event on all nodes at once, so that a healthy quorum cannot hide its effect.
@@ -70,9 +70,7 @@ fn a_promotion_that_an_earlier_release_did_not_record_deposes_nobody() {
     let urls = nodes.each_ref().map(Server::url);
     let leader = candidate("leader", &urls).start();
     leader.wait_elected(1, SLOW);
-    eventually("all nodes hold the key", SLOW, || {
-        nodes.iter().all(|node| !node.cli(&["GET", "job"]).is_nil()).then_some(())
-    });
+    wait_until("all nodes hold the key", SLOW, || nodes.iter().all(|node| !node.cli(&["GET", "job"]).is_nil()));
     let markers = || nodes.each_ref().map(|node| node.cli(&["HMGET", STATE, "run", "promoted", "born"]));
     let before = markers();
     for node in &nodes {

@@ -10,8 +10,8 @@ use super::{SOON, options, standby};
 use crate::wrapper::environments::ControlGroup;
 use test_support::witness::{Background, Witness, children, exists, program_after_setup, signal, watchdog};
 use test_support::{
-    Mode, Proxy, ReplicaOptions, Rng, Servers, assert_safe, binary, eventually, figure, let_time_pass, mutant_binary,
-    run, scale, stays_true,
+    Mode, Proxy, ReplicaOptions, Rng, Servers, assert_safe, binary, figure, let_time_pass, mutant_binary, run, scale,
+    stays_true, wait_until,
 };
 
 /// Runs a command as an unprivileged user, who cannot create a cgroup.
@@ -222,7 +222,7 @@ fn the_cgroup_changes_no_process_id_or_mount_and_is_removed_as_root() {
     let is_there = || ["", "/unified"].iter().any(|at| std::fs::exists(format!("/sys/fs/cgroup{at}{group}")).unwrap());
     assert!(is_there(), "{group}");
     leader.kill9();
-    eventually("the cgroup is removed", SOON, || (!is_there()).then_some(()));
+    wait_until("the cgroup is removed", SOON, || !is_there());
 }
 
 /// Returns `pid` and its descendants, if their command line has `name` in it, as `pgrep -f` selects them.
