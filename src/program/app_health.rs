@@ -12,6 +12,7 @@ mod serving_checks;
 mod schedule;
 mod proxied_ports;
 mod detect;
+mod assessment;
 mod presence;
 mod container_probes;
 pub(crate) mod readiness;
@@ -59,6 +60,7 @@ async fn keep_checking(ready: &AppReady, monitor: &AppMonitor) {
     let mut checker = Checker::new(check);
     let mut ticks = interval(ready.every);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     loop {
         ticks.tick().await;
         let result = checker.check_within(ready.every).await.map_err(|failed| {
@@ -70,6 +72,7 @@ async fn keep_checking(ready: &AppReady, monitor: &AppMonitor) {
                 fault
             }
         });
+
         if let Err(fault) = &result {
             debug!(reason = fault.reason, "app check failed");
         }

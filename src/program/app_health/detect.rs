@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 
+use super::assessment::{Assessment, Inputs, UnreadyReason, assess};
 use super::blocking::BlockingCall;
 use super::container_probes::{ProbeResult, RunningProbes};
 use super::machine::{Observation, Situation};
 use super::monitor::AppMonitor;
 use super::presence::Presence;
-use super::readiness::{AppReadiness, Finding};
 use super::settings::AppReady;
 use crate::backoff::sleep;
 use crate::clock::{self, Moment};
@@ -29,6 +29,7 @@ pub(super) async fn watch(ready: &AppReady, monitor: &AppMonitor) {
         has_warned: false,
         was_present: false,
     };
+
     loop {
         detector.detect().await;
         detector.pause().await;
@@ -55,13 +56,11 @@ impl Detector<'_> {
         // Read this first, so that a status which arrives during the detection does not count for it.
         let awaits_status = pod.awaits_status();
         let containers = pod.containers();
-        let mut presence = self.read_presence(&containers).await;
+        let presence = self.read_presence(&containers).await;
         pod.await_app(!self.startup.is_over && !matches!(presence, Presence::Unknown | Presence::Unready));
 
         let probed = self.probe(presence, &containers);
-        if matches!(probed, Some(ProbeResult::Pending | ProbeResult::Failed(_))) {
-            presence = Presence::ProbeFailed;
-        }
+        let presence = presence.with_probes(probed.as_ref());
 
         let situation = self.monitor.situation();
         if self.ready.check.is_none() {
@@ -69,47 +68,29 @@ impl Detector<'_> {
             self.log(presence, probed.as_ref(), situation);
         }
 
-        let kubelet_agrees = match probed {
-            Some(ProbeResult::Passed { kubelet_agrees }) => kubelet_agrees,
-            Some(ProbeResult::Pending | ProbeResult::Failed(_)) => false,
-            // An open port says nothing about a probe whose result has not arrived. A leader is exempt, so that it can
-            // hand over in an upgrade that has removed its RBAC permissions.
-            None => !awaits_status || situation.token.is_some(),
-        };
-        let is_healthy = self.monitor.watch.leadership().app_healthy == Some(true);
-        // A leader is exempt, so that a rollout can repair its pod.
-        let is_blocked = situation.is_ending || situation.token.is_none() && pod.has_unready_sidecar();
-        let readiness = if matches!(presence, Presence::Unready | Presence::ProbeFailed) {
-            AppReadiness::ProbeFailed
-        } else if presence == Presence::Present && kubelet_agrees && is_healthy && !is_blocked {
-            AppReadiness::Ready
-        } else {
-            AppReadiness::Unconfirmed
-        };
-        self.monitor.set_readiness(readiness, finding(presence, probed.as_ref()), situation.now);
-
-        // An app in a crash loop has a pending probe at each start, which must not end its reported failure.
-        if probed != Some(ProbeResult::Pending) {
-            let reason = self.unready(presence, situation).map(str::to_owned);
-            self.monitor.watch.update_unready(|unready| unready.detection = reason);
-        }
+        // The state machine may have just reported the app's health to the election, so that is read only now.
+        let assessment = assess(Inputs {
+            presence,
+            probed: probed.as_ref(),
+            awaits_status,
+            is_leading: situation.token.is_some(),
+            is_ending: situation.is_ending,
+            has_health_check: self.ready.check.is_some(),
+            is_healthy: self.monitor.watch.leadership().app_healthy == Some(true),
+            has_unready_sidecar: pod.has_unready_sidecar(),
+        });
+        self.publish(assessment, situation.now);
     }
 
-    /// Returns the reason why the app cannot serve, if this presence is evidence of one.
-    fn unready(&self, presence: Presence, situation: Situation) -> Option<&'static str> {
-        if situation.is_ending {
-            return None;
-        }
+    fn publish(&self, assessment: Assessment, now: Moment) {
+        self.monitor.set_readiness(assessment.readiness, assessment.finding, now);
 
-        match presence {
-            Presence::Absent | Presence::Incomplete => Some("a container of the app does not run"),
-            Presence::Unready | Presence::ProbeFailed => Some("the app's probe has not passed"),
-            // A health check replaces the port, which some apps never open.
-            Presence::Closed if self.ready.check.is_none() => Some("the app's port is not open"),
-            Presence::Closed | Presence::Present | Presence::Unknown => {
-                self.monitor.pod.has_unready_sidecar().then_some("a native sidecar of the pod is not ready")
-            }
-        }
+        let reason = match assessment.unready_reason {
+            UnreadyReason::Keep => return,
+            UnreadyReason::Clear => None,
+            UnreadyReason::Set(reason) => Some(reason.to_owned()),
+        };
+        self.monitor.watch.update_unready(|unready| unready.detection = reason);
     }
 
     /// Returns the presence according to the open ports and the pod's status.
@@ -170,18 +151,6 @@ impl Detector<'_> {
         tokio::select! {
             () = interval => {}
             () = probes.changed() => {}
-        }
-    }
-}
-
-const fn finding(presence: Presence, probed: Option<&ProbeResult>) -> Finding {
-    match (presence, probed) {
-        (_, Some(ProbeResult::Pending)) => Finding::Pending,
-        (_, Some(ProbeResult::Passed { kubelet_agrees: false })) => Finding::AwaitsKubelet,
-        (Presence::Present, _) => Finding::Working,
-        (Presence::Unknown, _) => Finding::Unknown,
-        (Presence::Absent | Presence::Incomplete | Presence::Closed | Presence::Unready | Presence::ProbeFailed, _) => {
-            Finding::Failing
         }
     }
 }

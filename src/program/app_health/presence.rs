@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
+use super::container_probes::ProbeResult;
 use super::sockets::open_ports;
 use crate::program::kubernetes::AppContainer;
 
@@ -43,6 +44,7 @@ impl Presence {
         if !containers.iter().all(runs) {
             return if containers.iter().any(runs) || is_open(given) { Self::Incomplete } else { Self::Absent };
         }
+
         // A container's own probe is more reliable than its ports.
         let (probed, others): (Vec<_>, Vec<_>) = containers.iter().partition(|container| container.probe.is_some());
         let expected: Vec<&[u16]> = if given.is_empty() {
@@ -52,6 +54,7 @@ impl Presence {
         } else {
             vec![given]
         };
+
         if !expected.iter().all(|ports| is_open(ports)) {
             Self::Closed
         } else if probed.iter().any(|container| container.probe == Some(false)) {
@@ -63,11 +66,23 @@ impl Presence {
         }
     }
 
+    /// Applies the result of the probes that the sidecar runs itself.
+    pub(super) const fn with_probes(self, probed: Option<&ProbeResult>) -> Self {
+        match probed {
+            Some(ProbeResult::Pending | ProbeResult::Failed(_)) => Self::ProbeFailed,
+            Some(ProbeResult::Passed { .. }) | None => self,
+        }
+    }
+
     /// Describes what is missing and the consequence, for the log.
     pub(super) fn reason(self, given: &[u16], containers: &[AppContainer]) -> Option<String> {
-        let declared = containers.iter().flat_map(|container| &container.ports).filter(|_| given.is_empty());
-        let ports: Vec<String> = given.iter().chain(declared).map(u16::to_string).collect();
+        let ports: Vec<String> = if given.is_empty() {
+            containers.iter().flat_map(|container| &container.ports).map(u16::to_string).collect()
+        } else {
+            given.iter().map(u16::to_string).collect()
+        };
         let ports = if ports.is_empty() { String::new() } else { format!(" ({})", ports.join(", ")) };
+
         Some(match self {
             Self::Present => return None,
             Self::Absent => "no container of the app runs: this replica does not campaign".into(),
