@@ -110,6 +110,7 @@ impl Publishing {
         let mut publishers = JoinSet::new();
         let timer = BootTimer::new().map_err(|err| ConnectError::Timer(err.into()))?;
         publishers.spawn(snapshot::follow(watch, timer, replica.identity.clone(), has_proxy, sender));
+
         let metrics_of = |target| metrics.publisher(target);
         if let Some(routing) = &routing {
             let label = Label { routing: routing.clone(), rejection: label_rejection };
@@ -125,6 +126,7 @@ impl Publishing {
             let predecessor = Predecessor { settings: settings.clone(), has_proxy };
             publishers.spawn(keep_published(predecessor, context.clone(), metrics_of(Target::Predecessor)));
         }
+
         if let Some(name) = &settings.lease {
             let lease = LeaseMirror::new(name.clone(), replica.clone(), ttl);
             publishers.spawn(split_brain::watch(lease.clone(), context.clone(), metrics.clone()));

@@ -68,6 +68,7 @@ impl Check {
             let words = user_text::words(command).filter(|words| words.first().is_some_and(|word| !word.is_empty()));
             return words.map(Self::Exec).ok_or(CheckError::NoCommand);
         }
+
         let has_scheme = |scheme: &str| user_text::after(text, scheme).is_some();
         if ["https:", "unix:", "tcp:"].into_iter().any(has_scheme) {
             return Err(CheckError::Scheme);
@@ -75,6 +76,7 @@ impl Check {
         if !has_scheme("http://") {
             return Err(CheckError::Form);
         }
+
         let url = Url::parse(text).map_err(|_| CheckError::Form)?;
         if !url.username().is_empty() || url.password().is_some() {
             return Err(CheckError::Credentials);

@@ -72,6 +72,7 @@ async fn execute(words: &[String], environment: &Environment, output: &mut Outpu
             }
         }
     };
+
     match rustix::io::read(&reader, &mut chunk[..]) {
         Ok(count) => output.append(&chunk[..count]),
         Err(err) => debug!(%err, "a check has left no further output"),

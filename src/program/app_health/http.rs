@@ -42,6 +42,7 @@ pub(super) async fn probe(
 ) -> Result<Pass, Failure> {
     let mut url = first.clone();
     let mut headers = headers.clone();
+
     for _ in 0..MAX_REQUESTS {
         let response = request(&url, &headers, read_until, call).await?;
         let status = response.status;
@@ -53,6 +54,7 @@ pub(super) async fn probe(
                 Err(Failure::Status(status))
             };
         };
+
         url = url.join(&location).map_err(|_| Failure::Redirect("its target is no valid URL"))?;
         if url.host() != first.host() {
             return Ok(pass);
@@ -60,11 +62,13 @@ pub(super) async fn probe(
         if !["http", "https"].contains(&url.scheme()) {
             return Err(Failure::Redirect("its target is not HTTP"));
         }
+
         // The probe's own `Host` stays only with a relative target.
         if Url::parse(&location).is_ok() {
             headers.remove(HOST);
         }
     }
+
     Err(Failure::Redirect("it is the tenth in a row"))
 }
 
@@ -89,6 +93,7 @@ async fn request(
 ) -> Result<Response, Failure> {
     let host = url.host().map_or(Host::Domain(String::new()), |host| host.to_owned());
     let stream = connect(&host, url.port_or_known_default().unwrap_or(80), call).await?;
+
     let authority = url.port().map_or_else(|| host.to_string(), |port| format!("{host}:{port}"));
     let mut request = client::request(Method::GET, &authority, target(url));
     request.headers_mut().extend(headers.clone());
@@ -96,6 +101,7 @@ async fn request(
     for (name, _) in headers.iter().filter(|(name, value)| value.is_empty() && **name != HOST) {
         request.headers_mut().remove(name);
     }
+
     let read = || ReadBody::Discard { bytes: MAX_BODY_BYTES, within: read_until.since(clock::now()) };
     if url.scheme() == "https" {
         let stream = tls::connect(stream, url.domain()).await.map_err(Failure::Tls)?;

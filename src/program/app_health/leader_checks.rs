@@ -29,9 +29,11 @@ pub(super) async fn run(app: WatchedApp, monitor: Arc<AppMonitor>) {
         monitor: Arc::clone(&monitor),
         app,
     };
+
     let mut command = monitor.command.subscribe();
-    let gate = monitor.gate.clone().filter(|_| !checks.app.has_command);
+    let gate = if checks.app.has_command { None } else { monitor.gate.clone() };
     let mut running = None;
+
     loop {
         let next = async {
             match &gate {
@@ -45,6 +47,7 @@ pub(super) async fn run(app: WatchedApp, monitor: Arc<AppMonitor>) {
             next = next => next,
             never = checks.follow(running) => match never {},
         };
+
         if gate.is_some() {
             monitor.observe(Observation::Started).await;
         }
@@ -72,11 +75,13 @@ impl LeaderChecks {
             () = step_down => {}
             never = self.check(), if running.is_some() => match never {},
         }
+
         self.monitor.observe(Observation::Nothing).await;
         while !self.app.has_command && self.monitor.machine().has_fault() {
             sleep(self.app.every).await;
             self.monitor.observe(self.serving.observe_once().await).await;
         }
+
         sleep(REMEMBERED_FOR).await;
         self.monitor.observe(Observation::Nothing).await;
         pending().await
@@ -94,6 +99,7 @@ impl LeaderChecks {
             }
             keep_checking_liveness(probe, checker, monitor).await
         };
+
         tokio::select! {
             never = serving.run(app, monitor, &started) => never,
             never = check_liveness => never,
@@ -107,6 +113,7 @@ async fn keep_checking_liveness(probe: &Probe, checker: &mut Checker, monitor: &
         let began = clock::now();
         let result = checker.check_within(probe.timeout).await;
         let mut pause = (began + probe.period).since(clock::now());
+
         match result {
             // The kubelet discards this result too, because it says nothing about the app.
             Err(FailedCheck { failure: failure @ Failure::Run(_), .. }) => {
@@ -119,6 +126,7 @@ async fn keep_checking_liveness(probe: &Probe, checker: &mut Checker, monitor: &
                 }
             }
         }
+
         sleep(pause).await;
     }
 }

@@ -86,6 +86,12 @@ struct Verdict {
     termination_grace: Option<Duration>,
 }
 
+impl Verdict {
+    fn new(reason: StepDown, failed_probe: Option<&Probe>, cause: Option<Cause>) -> Self {
+        Self { reason, cause, termination_grace: failed_probe.and_then(|probe| probe.termination_grace) }
+    }
+}
+
 /// The app's health on one replica.
 #[derive(Debug)]
 pub(super) struct Machine {
@@ -124,6 +130,7 @@ impl Machine {
     /// Applies an observation.
     pub(super) fn handle(&mut self, observation: Observation, situation: Situation) -> Vec<Action> {
         self.follow_leadership(situation);
+
         let now = situation.now;
         let mut actions = Vec::new();
         match observation {
@@ -147,16 +154,19 @@ impl Machine {
             Observation::Outcome(Ok(())) => self.failures = None,
             Observation::Outcome(Err(code)) => self.count_failure(Cause::Exit(code), now),
         }
+
         if let Some(verdict) = self.verdict(situation) {
             actions.extend(self.step_down(verdict, now));
         }
         actions
     }
 
+    /// Forgets old failures, and changes the phase if a leadership has begun or ended.
     fn follow_leadership(&mut self, Situation { now, token, .. }: Situation) {
         if self.phase == Phase::Standby {
             self.failures.take_if(|failures| now.since(failures.at) >= REMEMBERED_FOR);
         }
+
         if token == self.token {
             return;
         }
@@ -164,18 +174,24 @@ impl Machine {
         if matches!(self.phase, Phase::Serving { .. }) {
             self.failures = None;
         }
+
         // A sidecar's standby keeps its fault, so that users can see why the leader has changed.
         let was_faulty = self.phase == Phase::Failed || self.is_refusing(now);
-        let fault = self.fault.take().filter(|_| was_faulty && token.is_none() && !self.app.has_command);
-        self.enter(if token.is_some() { Phase::Elected } else { Phase::Standby }, now);
+        let keeps_fault = was_faulty && token.is_none() && !self.app.has_command;
+        let fault = if keeps_fault { self.fault.take() } else { None };
+
+        let phase = if token.is_some() { Phase::Elected } else { Phase::Standby };
+        self.enter(phase, now);
         self.fault = fault;
         self.liveness = None;
     }
 
+    /// Changes the phase, and resets the findings of the previous one.
     fn enter(&mut self, phase: Phase, now: Moment) {
         if matches!(self.phase, Phase::Serving { from } if now.since(from) >= RECOVERED_AFTER) {
             self.failures = None;
         }
+
         self.phase = phase;
         self.has_passed_startup = false;
         self.fault = None;
@@ -187,7 +203,9 @@ impl Machine {
         if matches!(self.phase, Phase::Standby | Phase::Failed) {
             return;
         }
-        self.enter(Phase::Starting { since: self.outage_since().unwrap_or(now) }, now);
+
+        let since = self.outage_since().unwrap_or(now);
+        self.enter(Phase::Starting { since }, now);
         self.liveness = Liveness::new(&self.app, now);
     }
 
@@ -195,7 +213,9 @@ impl Machine {
         if matches!(self.phase, Phase::Standby | Phase::Failed) {
             return;
         }
-        self.enter(Phase::Exited { since: self.outage_since().unwrap_or(now) }, now);
+
+        let since = self.outage_since().unwrap_or(now);
+        self.enter(Phase::Exited { since }, now);
         self.liveness = None;
     }
 
@@ -203,14 +223,19 @@ impl Machine {
         self.has_passed_startup = true;
         if self.app.startup_check.is_some() {
             self.fault.take_if(|fault| matches!(fault, Cause::StartupCheck(_)));
-            self.liveness.iter_mut().for_each(Liveness::arm);
+            self.arm_liveness();
+        }
+    }
+
+    fn arm_liveness(&mut self) {
+        if let Some(liveness) = &mut self.liveness {
+            liveness.arm();
         }
     }
 
     fn handle_serving(&mut self, now: Moment) -> Option<Event> {
-        let (since, is_news) = match self.phase {
-            Phase::Starting { since } => (since, self.app.startup() != Startup::Unobserved),
-            Phase::Reopening { since } => (since, true),
+        let since = match self.phase {
+            Phase::Starting { since } | Phase::Reopening { since } => since,
             Phase::Standby if !self.app.has_command => {
                 self.fault = None;
                 self.failures = None;
@@ -221,11 +246,14 @@ impl Machine {
                 return None;
             }
         };
+        let is_logged = matches!(self.phase, Phase::Reopening { .. }) || self.app.startup() != Startup::Unobserved;
+
         self.enter(Phase::Serving { from: now }, now);
         if self.app.startup() == Startup::Check {
-            self.liveness.iter_mut().for_each(Liveness::arm);
+            self.arm_liveness();
         }
-        is_news.then_some(Event::Serving { after: now.since(since) })
+
+        is_logged.then_some(Event::Serving { after: now.since(since) })
     }
 
     fn handle_fault(&mut self, cause: Cause, now: Moment) -> Option<Event> {
@@ -235,6 +263,7 @@ impl Machine {
             }
             return None;
         };
+
         if let Cause::Refused(refused) = &cause {
             // Only CMD may listen on localhost for a while, as it initialises its data.
             if refused.on_localhost.is_some() && !self.app.has_command {
@@ -244,6 +273,12 @@ impl Machine {
             self.open_at = now;
         }
         self.fault = Some(cause.clone());
+
+        self.note_outage(cause, now)
+    }
+
+    /// Returns the event to log if the outage has entered another stage.
+    fn note_outage(&mut self, cause: Cause, now: Moment) -> Option<Event> {
         let outage = if !self.is_starting(now) {
             Outage::Fault
         } else if matches!(cause, Cause::ReadinessCheck(_)) {
@@ -254,7 +289,11 @@ impl Machine {
         if self.logged_as.replace(outage) == Some(outage) {
             return None;
         }
-        Some(if outage == Outage::Fault { Event::NotServing(cause) } else { Event::Starting(cause) })
+
+        match outage {
+            Outage::Fault => Some(Event::NotServing(cause)),
+            Outage::Start | Outage::Unready => Some(Event::Starting(cause)),
+        }
     }
 
     /// Returns true if the app's ports are closed, and a slow start does not explain that.
@@ -281,6 +320,7 @@ impl Machine {
         self.outage_since().is_some_and(|since| now.since(since) >= self.app.start_budget)
     }
 
+    /// Decides whether the leader steps down: for a dead app, a failed liveness check or a late start, in this order.
     fn verdict(&self, Situation { now, is_ending, .. }: Situation) -> Option<Verdict> {
         if matches!(self.phase, Phase::Standby | Phase::Failed) {
             return None;
@@ -289,25 +329,25 @@ impl Machine {
         if is_ending && !self.app.has_command {
             return None;
         }
-        let because = |reason, probe: Option<&Probe>, cause| {
-            Some(Verdict { reason, cause, termination_grace: probe.and_then(|probe| probe.termination_grace) })
-        };
+
         if self.dead_since().is_some_and(|since| now.since(since) >= self.app.dead_after) {
-            return because(StepDown::AppUnhealthy, None, self.fault.clone());
+            return Some(Verdict::new(StepDown::AppUnhealthy, None, self.fault.clone()));
         }
+
         if let Some(cause) = self.liveness.as_ref().and_then(Liveness::verdict) {
-            return because(StepDown::AppUnhealthy, self.app.liveness_check.as_ref(), Some(cause));
+            return Some(Verdict::new(StepDown::AppUnhealthy, self.app.liveness_check.as_ref(), Some(cause)));
         }
+
         // The budget ends only with a failed check, because the next one may pass.
         if self.fault.is_none() || !self.is_overdue(now) {
             return None;
         }
         match &self.app.startup_check {
             Some(_) if self.has_passed_startup => None,
-            Some(probe) => because(StepDown::HookFailed, Some(probe), self.fault.clone()),
+            Some(probe) => Some(Verdict::new(StepDown::HookFailed, Some(probe), self.fault.clone())),
             // A step-down kills CMD, so one that needs longer would never start on any replica.
             None if self.app.has_command || !self.app.steps_down_if_dead => None,
-            None => because(StepDown::AppUnhealthy, None, self.fault.clone()),
+            None => Some(Verdict::new(StepDown::AppUnhealthy, None, self.fault.clone())),
         }
     }
 
@@ -323,12 +363,14 @@ impl Machine {
         self.enter(Phase::Failed, now);
         self.liveness = None;
         self.campaign.forget_presence();
+
         let mut actions = Vec::new();
         if let Some(cause) = cause {
             self.count_failure(cause.clone(), now);
             self.fault = Some(cause.clone());
             actions.push(Action::Log(Event::SteppingDown { cause, failures: self.failure_count() }));
         }
+
         if self.app.has_command {
             actions.push(Action::StopCommand { termination_grace });
         }
@@ -345,6 +387,7 @@ impl Machine {
         if !self.app.has_command {
             return Duration::ZERO;
         }
+
         let doublings = self.failure_count().saturating_sub(1);
         // Within the app grace, a replica whose app has recovered must be able to lead (rule 28).
         COOLDOWN.saturating_mul(2_u32.saturating_pow(doublings)).min(self.app.grace).min(MAX_COOLDOWN)

@@ -162,8 +162,10 @@ impl AppMonitor {
     fn apply(&self, observation: Observation, situation: Situation) -> Vec<Action> {
         let mut machine = self.machine();
         let actions = machine.handle(observation, situation);
+
         self.watch.set_app_fault(machine.explanation(situation.now));
         self.watch.update_unready(|unready| unready.checks = machine.unready(situation));
+
         if let (Some(gate), Some(token), Some(state)) = (&self.gate, situation.token, machine.app_state(situation.now))
         {
             gate.set_app_state(token, state);

@@ -116,6 +116,7 @@ impl Probe {
             return Err(ProbeError::TooLong);
         }
         let fields: Fields = serde_json::from_str(json).map_err(|err| json_error(&err))?;
+
         let is_grpc = fields.grpc.is_some();
         let check = match (fields.http_get, fields.tcp_socket, fields.exec, fields.grpc) {
             (Some(get), None, None, None) => get.check(default_host)?,
@@ -124,6 +125,7 @@ impl Probe {
             (None, None, None, Some(Grpc { port, .. })) => connect(None, &port, default_host)?,
             _ => return Err(ProbeError::Handlers),
         };
+
         let or_default = |value: Option<u32>, default| value.filter(|value| *value != 0).unwrap_or(default);
         let probe = Self {
             check,
@@ -232,12 +234,15 @@ impl HttpGet {
             _ => return Err(ProbeError::Invalid("httpGet.scheme must be HTTP or HTTPS")),
         };
         let (host, port) = address(self.host, &self.port, default_host)?;
+
         let path = self.path.unwrap_or_default();
         let path = path.strip_prefix('/').unwrap_or(&path);
-        let url = Url::parse(&format!("{scheme}://{host}:{port}/{path}"));
-        // The URL parser would silently drop a tab or a line end.
-        let url = url.ok().filter(|_| !path.contains(char::is_control));
-        let url = url.ok_or(ProbeError::Invalid("httpGet.path must be a path such as /healthz"))?;
+        let url = match Url::parse(&format!("{scheme}://{host}:{port}/{path}")) {
+            // The URL parser would silently drop a tab or a line end.
+            Ok(url) if !path.contains(char::is_control) => url,
+            Ok(_) | Err(_) => return Err(ProbeError::Invalid("httpGet.path must be a path such as /healthz")),
+        };
+
         Ok(Check::HttpGet { url, headers: headers(self.http_headers.unwrap_or_default())? })
     }
 }

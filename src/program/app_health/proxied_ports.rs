@@ -74,6 +74,7 @@ impl ProxiedPorts {
             } else if !is_refused && self.is_first_listener_open().await {
                 continue;
             }
+
             let before = self.listeners.clone();
             let is_open = self.inspect().await.is_ok();
             let is_same_app = before.is_empty() || before.iter().any(|listener| self.listeners.contains(listener));

@@ -96,6 +96,7 @@ impl ServingChecks {
         let mut retry: Option<Retry> = None;
         let mut inspections = Backoff::new(MIN_PAUSE);
         let mut was_open = false;
+
         loop {
             let ports = self.inspect_ports().await;
             // An app is often ready soon after it has opened its port, however long that took.
@@ -103,6 +104,7 @@ impl ServingChecks {
                 schedule = Schedule::for_requests(clock::now());
                 retry = None;
             }
+
             let may_check = |stage| ports.is_ok() || stage == Stage::Startup && !needs_port;
             while may_check(stage) && retry.as_ref().is_none_or(|retry| retry.at <= clock::now()) {
                 retry = self.run_stage(stage, schedule).await.err();
@@ -112,11 +114,13 @@ impl ServingChecks {
                 if stage == Stage::Readiness {
                     return;
                 }
+
                 monitor.observe(Observation::StartupPassed).await;
                 // An error means that the app has started before, and has opened its ports again.
                 let _ = started.set(());
                 stage = Stage::Readiness;
             }
+
             // A closed port explains a failed check better than that check does.
             if let Err(refused) = ports {
                 monitor.observe(Observation::NotServing(refused)).await;

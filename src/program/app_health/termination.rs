@@ -64,6 +64,7 @@ impl PodTermination {
             timer.arm((now + KILLED_WITHIN).max(drained + MIN_APP_LIFE))?;
             timer.fired().await?;
         }
+
         let has_app = |open: &BTreeSet<u16>| ports.iter().any(|port| open.contains(port));
         let is_app_open = || !ports.is_empty() && open_ports(has_app).is_ok_and(|open| has_app(&open));
         while self.watch.is_leading() && clock::now().since(now) < PORT_CLOSED_WITHIN && is_app_open() {

@@ -28,7 +28,8 @@ impl Environment {
     /// Sets the environment variable of each flag in `A` that the user has set.
     pub(super) fn pass_on<A: Args>(&mut self, matches: &ArgMatches) {
         for arg in A::augment_args(clap::Command::new("")).get_arguments() {
-            let (id, Some(variable)) = (arg.get_id().as_str(), arg.get_env().and_then(OsStr::to_str)) else { continue };
+            let id = arg.get_id().as_str();
+            let Some(variable) = arg.get_env().and_then(OsStr::to_str) else { continue };
             if let Some(values) = matches.get_raw(id)
                 && matches.value_source(id) != Some(ValueSource::DefaultValue)
             {

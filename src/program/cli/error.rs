@@ -22,6 +22,7 @@ pub struct Stop {
 pub(super) fn stop(mut error: clap::Error, arguments: &[OsString]) -> Stop {
     let is_help = matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
     let code = if is_help { ExitCode::Success } else { ExitCode::Refused };
+
     // clap's suggestion would echo the argument, and advise passing it to CMD.
     error.remove(ContextKind::Suggested);
     for kind in [ContextKind::InvalidArg, ContextKind::InvalidValue, ContextKind::InvalidSubcommand] {
@@ -32,6 +33,7 @@ pub(super) fn stop(mut error: clap::Error, arguments: &[OsString]) -> Stop {
         }
     }
     suggest(&mut error, arguments);
+
     let mut text = error.render().to_string();
     let line_end = text.find('\n').unwrap_or(text.len());
     if error.kind() == ErrorKind::UnknownArgument {
@@ -78,12 +80,15 @@ fn position_of_unknown(arguments: &[OsString]) -> String {
         let parsed = Cli::command().try_get_matches_from(&arguments[..count]);
         parsed.is_err_and(|error| error.kind() == ErrorKind::UnknownArgument)
     };
+
     // Binary search works because every prefix that includes the unknown argument fails to parse.
-    let (mut fits, mut fails) = (0, arguments.len());
+    let mut fits = 0;
+    let mut fails = arguments.len();
     while fails - fits > 1 {
         let middle = fits.midpoint(fails);
         if is_unknown(middle) { fails = middle } else { fits = middle }
     }
+
     format!("\n  it is argument {} after `redleader`{}", fails - 1, hint(arguments, fails - 1))
 }
 
@@ -99,10 +104,12 @@ fn hint(arguments: &[OsString], at: usize) -> String {
     if given.starts_with(['\u{2010}', '\u{2011}', '\u{2012}', '\u{2013}', '\u{2014}', '\u{2015}', '\u{2212}']) {
         return "; it begins with a dash character, but a flag needs two hyphens".to_owned();
     }
+
     let before = arguments[at - 1].to_str().and_then(|flag| flag.strip_prefix("--"));
     let takes_equals = |arg: &&clap::Arg| arg.is_require_equals_set() && before.is_some() && arg.get_long() == before;
     let subcommand = subcommand(arguments);
     let switch = subcommand.get_arguments().find(takes_equals).and_then(clap::Arg::get_long);
+
     let guess = match subcommand.get_name() {
         "run" => Some("if it is the program to run, put `--` before it"),
         "inject" => Some("the manifests come from stdin, as in `< app.yaml`, and the app's command follows `--`"),
@@ -112,6 +119,7 @@ fn hint(arguments: &[OsString], at: usize) -> String {
         "drain" => Some("drain acts on the local replica, and --undo reverts it"),
         _ => None,
     };
+
     match (switch, guess) {
         // These values are safe to echo.
         (Some(flag), _) if ["on", "off", "true", "false"].contains(&given.as_ref()) => {
@@ -130,21 +138,25 @@ fn not_utf8(arguments: &[OsString]) -> String {
         let rest = argument.as_encoded_bytes().strip_prefix(flag.as_bytes());
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(b"="))
     };
+
     // Arguments after `--` belong to CMD and need not be UTF-8.
     let own = arguments.iter().position(|argument| argument == "--").unwrap_or(arguments.len());
     let own = &arguments[..own];
     let in_arguments = own.iter().zip(0..).filter(|(argument, _)| argument.to_str().is_none());
     let mut sources: Vec<String> =
         in_arguments.map(|(_, position)| format!("argument {position} after `redleader`")).collect();
+
     for arg in subcommand(arguments).get_arguments() {
+        let Some(variable) = arg.get_env() else { continue };
         let flag = format!("--{}", arg.get_long().unwrap_or_default());
-        let Some(variable) = arg.get_env().filter(|_| !own.iter().any(|argument| is_flag(argument, &flag))) else {
+        if own.iter().any(|argument| is_flag(argument, &flag)) {
             continue;
-        };
+        }
         if std::env::var_os(variable).is_some_and(|value| value.to_str().is_none()) {
             sources.push(variable.to_string_lossy().into_owned());
         }
     }
+
     let verb = if sources.len() == 1 { "is" } else { "are" };
     format!("error: {} {verb} not valid UTF-8", sources.join(", "))
 }

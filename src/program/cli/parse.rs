@@ -38,7 +38,8 @@ pub fn parse() -> Result<Cli, Stop> {
 /// # Errors
 /// Fails if the path of the binary cannot be read from /proc.
 pub fn same_command() -> io::Result<std::process::Command> {
-    let (mut command, mut arguments) = (std::process::Command::new(std::env::current_exe()?), std::env::args_os());
+    let mut command = std::process::Command::new(std::env::current_exe()?);
+    let mut arguments = std::env::args_os();
     command.arg0(arguments.next().unwrap_or_default()).args(arguments);
     Ok(command)
 }
@@ -69,6 +70,7 @@ fn read_other_variables(command: &mut Command, matches: &ArgMatches) {
             args.work.search_path = std::env::var_os("PATH");
             args.work.directory = working_directory(std::env::var_os("PWD"));
             note_defaults(args, matches);
+
             // Keep cron jobs quiet: cron mails all output, from every host.
             let is_log_default = is_default(matches, "log_level") && is_default(matches, "log_format");
             if args.work.wait_at_most.is_some() && is_log_default && !io::stderr().is_terminal() {
@@ -104,6 +106,7 @@ fn read_other_variables(command: &mut Command, matches: &ArgMatches) {
         Command::LabelLeader(_) | Command::Fence(_) | Command::Inject(_) => return,
         Command::Install(_) | Command::Completions(_) | Command::Watchdog(_) | Command::DieWithParent(_) => return,
     };
+
     target.timing.is_ttl_default = is_default(matches, "ttl");
     read_secrets(&mut target.redis, matches);
 }

@@ -80,6 +80,7 @@ fn closest<'a>(name: &str, settings: &'a [String]) -> Option<&'a str> {
     if let Some((_, setting)) = settings.iter().filter_map(typing_errors).min() {
         return Some(setting);
     }
+
     let name = name.strip_prefix(VARIABLE_PREFIX)?.to_uppercase();
     let common_words = |setting: &'a String| {
         let words: Vec<&str> = setting[VARIABLE_PREFIX.len()..].split('_').collect();
@@ -91,7 +92,8 @@ fn closest<'a>(name: &str, settings: &'a [String]) -> Option<&'a str> {
 
 /// Returns each possible rest of `name` after the prefix, with the number of typos in that prefix (0 or 1).
 fn after_prefix(name: &str) -> Vec<(String, usize)> {
-    let (prefix, name) = (normalize(VARIABLE_PREFIX), normalize(name));
+    let prefix = normalize(VARIABLE_PREFIX);
+    let name = normalize(name);
     let ends = name.char_indices().map(|(at, _)| at).skip(prefix.len() - 1).take(3);
     let split = ends.map(|end| name.split_at(end));
     let rest = split.map(|(head, rest)| (rest.to_owned(), osa_distance(head, &prefix)));

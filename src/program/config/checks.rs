@@ -38,6 +38,7 @@ pub(super) fn watched_app(
     if has_command && ready.check.as_ref().is_some_and(is_on_app) {
         errors.warn(format!("--app-ready: {CHECK_OF_COMMAND}"));
     }
+
     if !has_command && args.app.liveness_check.is_some() {
         errors.add(LIVENESS, ValueError::Needs("a program: add `-- CMD`, or use --app-ready for a sidecar's app"));
     }
@@ -48,9 +49,10 @@ pub(super) fn watched_app(
     if !has_command && args.proxy.proxy.is_empty() && args.proxy.proxy_startup_check.is_some() {
         errors.add(STARTUP, ValueError::Invalid("has no effect without --proxy or CMD: set both or neither"));
     }
+
     // A check's address depends on the proxy, so its errors would only repeat those of an invalid one.
     let is_proxy_valid = proxy.is_some() || args.proxy.proxy.is_empty();
-    let mut read = |flag, text: Option<&str>| probe(flag, text.filter(|_| is_proxy_valid), proxy, errors);
+    let mut read = |flag, text: Option<&str>| if is_proxy_valid { probe(flag, text, proxy, errors) } else { None };
     let startup = read(STARTUP, args.proxy.proxy_startup_check.as_deref());
     let readiness = read(READINESS, args.app.readiness_check.as_deref());
     let liveness = read(LIVENESS, args.app.liveness_check.as_deref()).map(|(probe, _)| probe);
@@ -62,6 +64,7 @@ pub(super) fn watched_app(
         Form::Plain => Probe { timeout: ready.every, ..probe },
         Form::Json => probe,
     };
+
     // A CMD that stops by itself closes its ports first, and a step-down would interrupt it while it saves its state.
     let time_to_exit = if has_command { stop_timeout } else { Duration::ZERO };
     WatchedApp {
@@ -97,6 +100,7 @@ fn probe(
     } else {
         (Probe::plain(errors.check(flag, plain(text, proxy))?), Form::Plain)
     };
+
     let mut ports = proxy.iter().flat_map(|proxy| &proxy.ports);
     if ports.any(|port| port.number != port.app.port() && probe.check.is_on(port.number)) {
         let remedy = "is on a proxy port, which would hold the check itself: use the app's own port";

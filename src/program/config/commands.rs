@@ -70,7 +70,8 @@ pub struct ReplicasConfig {
 
 impl FromArgs<ReplicasArgs> for ReplicasConfig {
     fn read(args: &ReplicasArgs, errors: &mut ConfigErrors) -> Option<Self> {
-        let (target, output) = (Target::read(&args.target, errors).target, output(&args.output, errors));
+        let target = Target::read(&args.target, errors).target;
+        let output = output(&args.output, errors);
         Some(Self { target: target?, output: output? })
     }
 }
@@ -100,21 +101,25 @@ impl FromArgs<DoctorArgs> for DoctorConfig {
     fn read(args: &DoctorArgs, errors: &mut ConfigErrors) -> Option<Self> {
         /// Drift that takes more than an hour to detect does not affect a lock.
         const MAX_MEASURE: Duration = Duration::from_hours(1);
+
         let TargetParts { target, cluster, .. } = Target::read(&args.target, errors);
         let next = nodes::next(&args.next, errors);
         if next.is_some() && lease::given(&args.target).is_some() {
             errors.add("--next", ValueError::Conflicts("--lease: stop all replicas before a lock moves"));
         }
+
         let pod = kubernetes::pod(&args.pod, errors);
         let kubernetes = kubernetes::settings(&args.kubernetes, &args.target, &pod, cluster, errors);
         // Only the validation and its warning about an unknown zone matter here. The rank is used by `run`.
         let _ = priority::rank(&args.priority, errors);
         let measure = errors.duration_up_to("--for", Some(&args.measure), MAX_MEASURE);
         let output = output(&args.output, errors);
+
         let timing = target.as_ref().map(|target| &target.timing);
         let routing_delay = super::proxy::routing_delay(&args.proxy, errors);
         let proxy = super::proxy::settings(&args.proxy, timing, routing_delay, errors);
         let control = control(&args.endpoints, None, errors);
+
         let target = target?;
         let plugin_wait = plugin_wait(&args.target, &target);
         Some(Self { target, next, kubernetes, proxy, control, measure: measure?, plugin_wait, output: output? })
@@ -303,10 +308,14 @@ impl FromArgs<DemoArgs> for DemoConfig {
         let output = output(&args.output, errors);
         let nodes = NodeList::read(&args.redis, false, errors);
         let environment = nodes.pass_on(&args.redis, args.replica_environment.clone());
-        let environment = errors.has_none_of(&["--redis-file"]).then(|| errors.check("--redis-file", environment));
+        let environment =
+            if errors.has_none_of(&["--redis-file"]) { errors.check("--redis-file", environment) } else { None };
+
         let ttl = errors.duration("--ttl", Some(&args.ttl));
         let timing = ttl.and_then(|ttl| errors.check_timing(Timing::new(&TimingConfig::with_ttl(ttl))));
-        let (timing, environment) = (timing?, environment??);
+
+        let timing = timing?;
+        let environment = environment?;
         Some(Self { nodes: nodes.settings(&timing), timing, environment, plain: args.plain, output: output? })
     }
 }

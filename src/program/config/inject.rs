@@ -85,20 +85,24 @@ impl FromArgs<InjectArgs> for InjectConfig {
             |flag, text: &Option<String>| Some(errors.check(flag, value::plain(text.as_deref()?))?.to_owned());
         let workload = name("--workload", &args.workload);
         let container = name("--container", &args.container);
+
         let image = errors.check("--image", image(&args.image));
         let kinds = [("deployment", WorkloadKind::Deployment), ("statefulset", WorkloadKind::StatefulSet)];
         let kind = errors.check("--kind", value::choice(&args.kind, &kinds));
         let redis_secret = args.redis_secret.as_deref().and_then(|text| errors.check("--redis-secret", secret(text)));
         let replicas = args.replicas.as_deref().and_then(|text| errors.check("--replicas", replicas(text)));
         let ports = items(&args.port).filter_map(|text| errors.check("--port", port(text))).collect();
+
         let mut env: Vec<(String, String)> = Vec::new();
-        for setting in args.env.iter().filter_map(|text| errors.check("--env", setting(text))) {
-            env.retain(|(name, _)| *name != setting.0);
-            env.push(setting);
+        for (name, value) in args.env.iter().filter_map(|text| errors.check("--env", setting(text))) {
+            env.retain(|(known, _)| *known != name);
+            env.push((name, value));
         }
+
         let access_mode = args.access_mode.as_deref().map(|text| value::choice(text, &ACCESS_MODES));
         let access_mode = access_mode.and_then(|mode| errors.check("--access-mode", mode));
         errors.check("CMD", check_command(&args.command));
+
         Some(Self {
             image: image?.to_owned(),
             workload,

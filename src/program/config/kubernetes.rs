@@ -48,6 +48,7 @@ pub(super) fn settings(
     let condition = switch("--kube-condition", &args.kube_condition);
     let events = switch("--kube-events", &args.kube_events);
     let deletion_cost = switch("--kube-deletion-cost", &args.kube_deletion_cost);
+
     // As with the switches, an empty value counts as unset.
     let lease = args.kube_lease.as_deref().filter(|name| !name.trim().is_empty());
     let lease = lease.and_then(|name| errors.check("--kube-lease", parse_object_name(name)));
@@ -61,10 +62,12 @@ pub(super) fn settings(
     } else if lease.is_some() && !errors.has_none_of(&["--redis"]) {
         errors.warn("--kube-lease only mirrors a lock on Redis nodes: to take the lock on a Lease, use --lease".into());
     }
+
     let service_selector = service_selector(args.kube_service_selector.as_deref(), errors);
     if !label && service_selector.as_ref().is_some_and(Selector::has_role) {
         errors.add(SERVICE_SELECTOR, ValueError::Needs("--kube-label, which sets the role that it selects"));
     }
+
     let wanted = [
         (label, "--kube-label"),
         (condition, "--kube-condition"),
@@ -75,6 +78,7 @@ pub(super) fn settings(
     ];
     // `--kube-proxy` alone does not enable publishing.
     let (_, flag) = wanted.into_iter().find(|(is_on, _)| *is_on)?;
+
     let mut need = |value: &Option<String>, of: &'static str| {
         if value.is_none() {
             errors.add(flag, ValueError::Needs(of));
@@ -86,6 +90,7 @@ pub(super) fn settings(
         need(&pod.namespace, "--pod-namespace, or POD_NAMESPACE in the environment (fieldRef metadata.namespace)");
     let uid = need(&pod.uid, "--pod-uid, or POD_UID in the environment (fieldRef metadata.uid)");
     let pod = PodName { name: name?, namespace: namespace?, uid: uid? };
+
     warn_about(&cluster, errors);
     Some(Settings { pod, label, condition, events, deletion_cost, lease, service_selector, cluster })
 }

@@ -43,6 +43,7 @@ impl NodeList {
                 ValueError::Invalid("the file lists no nodes: write one URL per line, such as redis://HOST:6379"),
             );
         }
+
         let flag = if in_flag.is_empty() && in_file.is_some() { FILE_FLAG } else { FLAG };
         let in_file = in_file.unwrap_or_default();
         let users_without_password =
@@ -52,6 +53,7 @@ impl NodeList {
         if urls.is_empty() && is_required && errors.has_none_of(&[FLAG, FILE_FLAG]) {
             errors.add(FLAG, ValueError::Required { variable: "REDLEADER_REDIS" });
         }
+
         // Trimming is safe, because a Redis username cannot contain whitespace.
         let username = errors.not_empty(USERNAME, args.redis_username.as_deref().map(user_text::trim));
         if username.is_some_and(user_text::has_comment) {
@@ -62,10 +64,12 @@ impl NodeList {
         if password == Password::None {
             errors.warnings.extend(users_without_password);
         }
+
         const UNSEEN: &str = "--allow-unseen-failover";
         if errors.check(UNSEEN, value::switch(&args.allow_unseen_failover)).unwrap_or(false) {
             urls = urls.into_iter().map(NodeUrl::allow_unseen_failover).collect();
         }
+
         Self { flag, urls, username: username.map(str::to_owned), password, tls }
     }
 
@@ -75,8 +79,10 @@ impl NodeList {
         if nodes == 0 || nodes >= 3 && nodes % 2 == 1 {
             return None;
         }
+
         let tolerated = |nodes: usize| nodes - quorum(nodes);
-        let (odd, failures) = (nodes | 1, tolerated(nodes));
+        let failures = tolerated(nodes);
+        let odd = nodes | 1;
         let better = if odd == nodes { odd + 2 } else { odd };
         Some(format!(
             "{} lists {nodes} node{}: the quorum is {}, so {failures} failure{} tolerated; {better} nodes would \
@@ -214,12 +220,14 @@ fn tls_files(args: &RedisArgs, are_used: bool, errors: &mut ConfigErrors) -> Tls
     const CA: &str = "--redis-ca-file";
     const CERT: &str = "--redis-cert-file";
     const KEY: &str = "--redis-key-file";
+
     let before = errors.count();
     match (&args.redis_cert_file, &args.redis_key_file) {
         (Some(_), None) => errors.add(CERT, ValueError::Needs(KEY)),
         (None, Some(_)) => errors.add(KEY, ValueError::Needs(CERT)),
         (Some(_), Some(_)) | (None, None) => {}
     }
+
     let mut rereadable = |flag, given: &Option<String>| {
         let path = path(flag, given.as_deref(), errors)?;
         if !errors.check(flag, input::is_lasting(&path))? && are_used {
@@ -232,6 +240,7 @@ fn tls_files(args: &RedisArgs, are_used: bool, errors: &mut ConfigErrors) -> Tls
         cert: rereadable(CERT, &args.redis_cert_file),
         key: rereadable(KEY, &args.redis_key_file),
     };
+
     // The files are unused unless a node uses TLS.
     if are_used
         && errors.count() == before

@@ -33,6 +33,7 @@ pub(super) fn settings(
     let max_connections = errors.check("--proxy-max-connections", max);
     let drain_timeout = errors.duration_up_to("--proxy-drain-timeout", args.proxy_drain_timeout.as_deref(), MAX_TIME);
     let forwarded_for = errors.check("--proxy-forwarded-for", value::choice(&args.proxy_forwarded_for, &FORWARDED_FOR));
+
     if args.proxy.is_empty() {
         if forwarded_for == Some(ForwardedFor::Keep) {
             errors.add("--proxy-forwarded-for", ValueError::Invalid(NEEDS_PROXY));
@@ -46,11 +47,13 @@ pub(super) fn settings(
         }
         return None;
     }
+
     if args.proxy.iter().any(|list| value::switch(list).is_ok()) {
         let remedy = "must list ports such as http:9080=8080, not on or off: unset it and --peer-address for no proxy";
         errors.add("--proxy", ValueError::Invalid(remedy));
         return None;
     }
+
     let peer_address = errors.check("--peer-address", peer_address(args.peer_address.as_deref()));
     // Without a valid peer address, the entries are still checked.
     let ports = ports(&args.proxy, peer_address.unwrap_or(SocketAddr::from(([0; 4], 0))), errors);
@@ -71,12 +74,14 @@ pub(super) fn routing_delay(args: &ProxyArgs, errors: &mut ConfigErrors) -> Opti
 
 fn ports(lists: &[String], peer: SocketAddr, errors: &mut ConfigErrors) -> Option<Vec<Port>> {
     const FLAG: &str = "--proxy";
+
     let lists: Vec<&str> = lists.iter().filter_map(|list| errors.check(FLAG, value::plain(list))).collect();
     let of_entry = |index: usize| move |err| ValueError::ProxyPort { position: index + 1, err };
     let mut ports = Vec::new();
     for (index, entry) in lists.into_iter().flat_map(user_text::items).enumerate() {
         ports.extend(errors.check(FLAG, proxy_port::parse(entry, peer.ip()).map_err(of_entry(index))));
     }
+
     // After an invalid entry, the positions of the others would be wrong.
     if !errors.has_none_of(&[FLAG]) {
         return None;
@@ -84,6 +89,7 @@ fn ports(lists: &[String], peer: SocketAddr, errors: &mut ConfigErrors) -> Optio
     if ports.is_empty() {
         errors.add(FLAG, ValueError::Empty);
     }
+
     for (index, port) in ports.iter().enumerate() {
         errors.check(FLAG, proxy_port::check_among(&ports, index, peer).map_err(of_entry(index)));
         // An HTTP app can tell remote clients by `X-Forwarded-For`.

@@ -100,8 +100,12 @@ pub(super) fn endpoint(text: &str, side: Side) -> Result<(Option<IpAddr>, u16), 
     if host.is_empty() {
         return Ok((None, port));
     }
+
     let is_ambiguous = host.contains(':') && !host.starts_with('[');
-    let ip = ip(host).filter(|_| !is_ambiguous).ok_or(PortError::Host(side))?;
+    if is_ambiguous {
+        return Err(PortError::Host(side));
+    }
+    let ip = ip(host).ok_or(PortError::Host(side))?;
     Ok((Some(ip), port))
 }
 

@@ -74,51 +74,61 @@ impl Config {
     /// Fails with all config errors that were found.
     pub fn from_args(args: &RunArgs) -> Result<Self, ConfigError> {
         let mut errors = ConfigErrors { warnings: args.unknown_variables.clone(), ..ConfigErrors::default() };
+
         let has_child = !args.work.command.is_empty();
         let TargetParts { target, nodes, cluster } = Target::read_for_run(&args.target, has_child, &mut errors);
         let pod = kubernetes::pod(&args.pod, &mut errors);
         let kubernetes = kubernetes::settings(&args.kubernetes, &args.target, &pod, cluster, &mut errors);
+
         let identity = identity(&args.identity, &pod, &mut errors);
         let rank = priority::rank(&args.priority, &mut errors);
+        let zone = args.priority.zone.as_deref().and_then(|zone| priority::zone(zone).ok());
+
         let timing = target.as_ref().map(|target| &target.timing);
         let app_ready = app::ready(args, timing, &mut errors);
         let revision = sidecar::revision(args, target.as_ref(), app_ready.as_ref(), &mut errors);
         let leadership_file = app::file(&args.app, &mut errors);
+
         let listen = errors.check("--listen", value::listen(&args.endpoints.listen));
         let control = endpoints::control(&args.endpoints, Some(std::process::id()), &mut errors);
         let routing_delay = proxy::routing_delay(&args.proxy, &mut errors);
         let proxy = proxy::settings(&args.proxy, timing, routing_delay, &mut errors);
+
         let stop_timeout = timing.map(Timing::stop_timeout).unwrap_or_default();
         let work = Work::read(&args.work, &mut errors);
-        let watch = |ready| checks::watched_app(args, ready, proxy.as_ref(), work.as_ref(), stop_timeout, &mut errors);
-        let watched_app = app_ready.as_ref().map(watch);
+        let watched_app = app_ready
+            .as_ref()
+            .map(|ready| checks::watched_app(args, ready, proxy.as_ref(), work.as_ref(), stop_timeout, &mut errors));
+
         let log = log(&args.log, &mut errors);
         work::explain_misplaced_flags(&args.work, &mut errors);
+
+        // A required value is `None` if it is invalid. `?` is used only here, so that all errors are reported at once.
         let build = || {
-            let (target, identity, rank, listen, work, log) = (target?, identity?, rank?, listen?, work?, log?);
             Some(Self {
-                target,
-                identity,
+                target: target?,
+                identity: identity?,
                 pod_uid: pod.uid,
-                rank,
-                zone: args.priority.zone.as_deref().and_then(|zone| priority::zone(zone).ok()).map(str::to_owned),
+                rank: rank?,
+                zone: zone.map(str::to_owned),
                 revision,
                 kubernetes,
                 app_ready: app_ready.filter(|ready| ready.check.is_some() || ready.detect.is_some()),
                 leadership_file,
-                listen,
+                listen: listen?,
                 control,
                 is_listen_default: args.endpoints.is_listen_default,
                 is_control_default: args.endpoints.control.is_none(),
                 proxy,
                 watched_app: watched_app?,
                 routing_delay: routing_delay?,
-                work,
+                work: work?,
+                log: log?,
                 release_settings: nodes.pass_on(&args.target.redis, args.release_settings.clone()).ok(),
-                log,
                 warnings: Vec::new(),
             })
         };
+
         let Checked { config, mut warnings } = errors.finish(build())?;
         warnings.extend(nodes.warning_about_count());
         Ok(Self { warnings, ..config })
@@ -148,16 +158,20 @@ pub struct ReleaseLockConfig {
 impl FromArgs<ReleaseLockArgs> for ReleaseLockConfig {
     fn read(args: &ReleaseLockArgs, errors: &mut ConfigErrors) -> Option<Self> {
         let target = Target::read(&args.target, errors).target;
+
         let pod = kubernetes::pod(&args.pod, errors);
         if args.identity.identity.is_none() && pod.name.is_none() {
             // The default identity contains the PID, so it would not match the wrapper's.
             errors.add("--identity", ValueError::Required { variable: "REDLEADER_IDENTITY" });
         }
-        let (identity, log) = (identity(&args.identity, &pod, errors), log(&args.log, errors));
+        let identity = identity(&args.identity, &pod, errors);
+
+        let log = log(&args.log, errors);
         if args.dead.is_some() {
             // The wrapper has already logged these warnings, and plain text would corrupt its JSON log.
             errors.warnings.clear();
         }
+
         Some(Self { target: target?, identity: identity?, pod_uid: pod.uid, dead: args.dead, log: log? })
     }
 }
@@ -168,6 +182,7 @@ fn identity(args: &IdentityArgs, pod: &Pod, errors: &mut ConfigErrors) -> Option
         (None, Some(name)) => name.clone(),
         (None, None) => crate::election::default_identity(),
     };
+
     if identity == "foreign" {
         let meaning = "in logs, metrics and alerts, `foreign` is a holder that is not redleader";
         errors.warn(format!("--identity: {meaning}: choose another name"));
@@ -186,10 +201,13 @@ fn log(args: &LogArgs, errors: &mut ConfigErrors) -> Option<LogSettings> {
             ("trace", LevelFilter::TRACE),
         ],
     );
+    let level = errors.check("--log-level", level);
+
     let format = value::choice(
         &args.log_format,
         &[("auto", LogFormat::Auto), ("text", LogFormat::Text), ("json", LogFormat::Json)],
     );
-    let (level, format) = (errors.check("--log-level", level), errors.check("--log-format", format));
+    let format = errors.check("--log-format", format);
+
     Some(LogSettings { level: level?, format: format? })
 }

@@ -51,15 +51,18 @@ impl Target {
     }
 
     fn read_with(args: &TargetArgs, cluster: Cluster, errors: &mut ConfigErrors) -> TargetParts {
-        let (is_lease, lease) = (lease::given(args).is_some(), lease::read(args, cluster.clone(), errors));
+        let is_lease = lease::given(args).is_some();
+        let lease = lease::read(args, cluster.clone(), errors);
         if lease.is_some() {
             kubernetes::warn_about(&cluster, errors);
         }
+
         let lock = match &lease {
             Some(lease) => errors.check("--lease", LockName::parse(&lease.name)),
             None if is_lease => None,
             None => lock(args, errors),
         };
+
         let nodes = NodeList::read(&args.redis, !is_lease, errors);
         let target = lock.zip(timing(&args.timing, is_lease, errors));
         let target = target.map(|(lock, timing)| Self { lock, nodes: nodes.settings(&timing), lease, timing });
@@ -99,10 +102,12 @@ fn timing(args: &TimingArgs, is_lease: bool, errors: &mut ConfigErrors) -> Optio
     let handover_delay = errors.duration("--handover-delay", Some(&args.handover_delay));
     let margin_permille = errors.check("--clock-margin", value::permille(&args.clock_margin));
     let max_failed_extends = errors.check("--max-failed-extends", value::count(&args.max_failed_extends));
+
     // Stop here, or the default of an invalid value would be validated against the other values.
     if errors.count() > before {
         return None;
     }
+
     let mut config = TimingConfig::with_ttl(ttl?);
     config.margin_permille = margin_permille?;
     config.extend_every = extend_every;
@@ -113,6 +118,7 @@ fn timing(args: &TimingArgs, is_lease: bool, errors: &mut ConfigErrors) -> Optio
     config.stop_timeout = stop_timeout?;
     config.handover_delay = handover_delay?;
     config.max_failed_extends = max_failed_extends?;
+
     if is_lease {
         lease::adapt(&mut config, args.is_ttl_default, errors);
     }

@@ -44,14 +44,17 @@ impl Work {
         if hook_timeout.is_some_and(|timeout| timeout < Duration::from_millis(1)) {
             errors.add("--hook-timeout", ValueError::TooSmall("1ms"));
         }
+
         let on_exit = on_exit(args, errors);
         let on_lost = errors.check("--on-lost", on_lost(&args.on_lost));
         let once = once(args, on_exit, errors);
         let stop_signal = errors.check("--stop-signal", signal(&args.stop_signal));
         let stop_target = errors.check("--stop-target", choice(&args.stop_target, &STOP_TARGET));
+
         warn_of_odd_words("CMD", &args.command, errors);
         let on_elected = hook("--on-elected", args.on_elected.as_deref(), errors);
         let on_stepped_down = hook("--on-stepped-down", args.on_stepped_down.as_deref(), errors);
+
         Some(Self {
             command: args.command.clone(),
             on_elected: on_elected?,
@@ -106,12 +109,15 @@ fn once(args: &WorkArgs, on_exit: Option<OnExit>, errors: &mut ConfigErrors) -> 
         ("--if-held", args.if_held.is_some()),
         ("--keep-for", args.keep_for.is_some()),
     ];
-    for (flag, _) in flags.into_iter().filter(|(_, is_given)| *is_given && args.command.is_empty()) {
-        errors.add(flag, ValueError::Needs("a program: add `-- CMD`"));
+    for (flag, is_given) in flags {
+        if is_given && args.command.is_empty() {
+            errors.add(flag, ValueError::Needs("a program: add `-- CMD`"));
+        }
     }
     if args.if_held.is_some() && args.wait_at_most.is_none() {
         errors.add("--if-held", ValueError::Needs("--wait-at-most"));
     }
+
     let keep_for = errors.duration("--keep-for", args.keep_for.as_deref());
     if keep_for.is_some() && on_exit.is_some_and(|policy| policy != OnExit::Exit) {
         errors.add("--keep-for", ValueError::Needs("--on-exit exit"));
@@ -120,10 +126,14 @@ fn once(args: &WorkArgs, on_exit: Option<OnExit>, errors: &mut ConfigErrors) -> 
         errors.add("--keep-for", ValueError::TooLarge);
     }
     let keep_after = errors.check("--keep-after", choice(&args.keep_after, &KEEP_AFTER));
-    let if_held = args.if_held.as_deref().map(|text| errors.check("--if-held", code(text)));
+
+    let if_held = match args.if_held.as_deref() {
+        Some(text) => errors.check("--if-held", code(text)),
+        None => Some(0),
+    };
     Some(Once {
         wait_at_most: errors.duration("--wait-at-most", args.wait_at_most.as_deref()),
-        if_held: if_held.unwrap_or(Some(0))?,
+        if_held: if_held?,
         keep_for,
         keeps_after_failure: keep_after?,
     })

@@ -42,8 +42,9 @@ impl Condition {
         {
             return since.clone();
         }
+
         let pod = context.own_pod.borrow();
-        let shown = pod.as_ref().filter(|_| last.is_none()).and_then(Pod::condition);
+        let shown = if last.is_none() { pod.as_ref().and_then(Pod::condition) } else { None };
         let shown = shown.filter(|shown| shown.status == status).and_then(|shown| shown.last_transition_time.clone());
         shown.unwrap_or_else(now)
     }
@@ -83,8 +84,7 @@ impl Publish for Condition {
     fn observed(&self, pod: &Pod) -> Option<ConditionValue> {
         // A missing condition differs from every desired one.
         let PodCondition { status, reason, message, .. } = pod.condition().cloned().unwrap_or_default();
-        let (reason, message) = (reason.unwrap_or_default(), message.unwrap_or_default());
-        Some(ConditionValue { status, reason, message })
+        Some(ConditionValue { status, reason: reason.unwrap_or_default(), message: message.unwrap_or_default() })
     }
 }
 
@@ -134,5 +134,8 @@ fn leader_message(token: Token) -> String {
 
 /// Parses the fencing token from the message of a condition whose status is true.
 pub(super) fn token_of(condition: &PodCondition) -> Option<Token> {
-    condition.message.as_ref()?.strip_prefix(MESSAGE_PREFIX).filter(|_| condition.status == "True")?.parse().ok()
+    if condition.status != "True" {
+        return None;
+    }
+    condition.message.as_ref()?.strip_prefix(MESSAGE_PREFIX)?.parse().ok()
 }

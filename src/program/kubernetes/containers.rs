@@ -135,11 +135,13 @@ impl PodSpec {
         let init = self.init_containers.iter().filter(|container| container.restart_policy != "Always");
         let all = init.chain(&self.containers).filter(|container| !container.is_redleader());
         let unknown = ContainerStatus::default();
+
         all.filter_map(|container| {
             let status = statuses.iter().copied().find(|status| status.name == container.name).unwrap_or(&unknown);
             let has_succeeded = status.state.terminated.as_ref().is_some_and(|end| end.exit_code == 0);
             let is_init = self.init_containers.iter().any(|init| init.name == container.name);
             let is_done = has_succeeded && (is_init || self.restart_policy != "Always");
+
             let ports = container.ports.iter().filter(|port| port.protocol != "SCTP");
             let has_probe = container.readiness_probe.is_some() || container.startup_probe.is_some();
             (!is_done).then(|| AppContainer {

@@ -40,10 +40,12 @@ pub(super) async fn publish(replica: Replica, mut context: PublisherContext, met
     let mut queue = EventQueue::new(clock::now());
     let mut last = Snapshot::default();
     let mut pause = Duration::ZERO;
+
     loop {
         let snapshot = context.snapshots.borrow_and_update().clone();
         queue.add_transitions(&last, &snapshot, clock::now());
         last = snapshot;
+
         let Some(next) = queue.waiting.front().cloned() else {
             retry.set_pending(false);
             if context.snapshots.changed().await.is_err() {
@@ -51,6 +53,7 @@ pub(super) async fn publish(replica: Replica, mut context: PublisherContext, met
             }
             continue;
         };
+
         retry.set_pending(true);
         let mut snapshots = context.snapshots.clone();
         let attempt = async {
@@ -111,6 +114,7 @@ impl PendingEvent {
         if *dropped > 0 {
             note.push_str(&format!(" ({dropped} events before this one were left out)"));
         }
+
         let is_warning = matches!(transition, Transition::SteppedDown(cause) if is_failure(*cause));
         let time = timestamp(*at);
         Event {
@@ -190,12 +194,14 @@ impl EventQueue {
         if self.allowance == BURST {
             self.refilled = now;
         }
+
         if self.allowance == 0 {
             self.dropped += 1;
             return;
         }
         self.allowance -= 1;
         self.waiting.push_back(PendingEvent { transition, token, at, dropped: std::mem::take(&mut self.dropped) });
+
         if self.waiting.len() > MAX_WAITING
             && let Some(oldest) = self.waiting.pop_front()
             && let Some(next) = self.waiting.front_mut()

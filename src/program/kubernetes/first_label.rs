@@ -61,6 +61,7 @@ impl Selector {
         let selector = self.as_str();
         let is_ready = |pod: &&Pod| pod.is_ready() && !pod.is_deleted();
         let name = |pod: &'a Pod| pod.metadata.name.as_deref().unwrap_or_default();
+
         if pods.is_empty() {
             return Err(FirstLabel::NotNeeded(format!("no pod has the labels {selector}")));
         }
@@ -70,6 +71,7 @@ impl Selector {
         if pods.iter().all(|pod| pod.role().is_some()) {
             return Err(FirstLabel::NotNeeded(format!("the pods with the labels {selector} publish their role")));
         }
+
         let ready: Vec<&Pod> = pods.iter().filter(is_ready).filter(|pod| pod.role().is_none()).collect();
         match ready[..] {
             [] => Err(FirstLabel::Unclear(format!("no pod with the labels {selector} is Ready"))),

@@ -49,6 +49,7 @@ impl Publish for Label {
     async fn send(&self, context: &PublisherContext, desired: &Role) -> Result<Option<u64>, Failure> {
         // A standby keeps its token annotation, which shows a successor that this pod's leadership is older.
         let mut metadata = json!({"labels": {ROLE: STANDBY}});
+
         let is_stopping = |ended: &Ended| ended.reason == StepDown::Shutdown;
         // The label can safely stay for a moment, because Services send no new requests to a terminating pod.
         if *desired == Role::Standby
@@ -58,6 +59,7 @@ impl Publish for Label {
             // The successor sets its own label, then clears this one. See `Predecessor::wait_for_own_endpoint`.
             context.wait_for_pod(SUCCESSOR_WAIT, |pod| pod.role() != Some(LEADER)).await;
         }
+
         if let Role::Leader(Some(token)) = desired {
             metadata["labels"][ROLE] = json!(LEADER);
             metadata["annotations"] = json!({TOKEN: token.to_string()});

@@ -110,6 +110,7 @@ impl LeaseMirror {
                 format!("--kube-lease: the Lease {} exists and {whose}: choose another name, or delete it", self.name);
             return Err(Failure::new(Code::Other, text));
         }
+
         let spec = lease.spec.clone().unwrap_or_default();
         Ok(LeaseView {
             version: lease.metadata.resource_version.clone(),
@@ -124,15 +125,18 @@ impl LeaseMirror {
     /// Returns the patch that makes this replica the holder, or `None` if it already is or a later leader holds the
     /// Lease.
     fn claim_patch(&self, context: &PublisherContext, lease: &LeaseView, lead: &Lead) -> Option<Value> {
-        let (identity, is_ours) = (self.replica.identity.as_str(), self.is_ours(context, lease));
+        let identity = self.replica.identity.as_str();
+        let is_ours = self.is_ours(context, lease);
         if lease.token > lead.token || lease.token == lead.token && is_ours {
             return None;
         }
+
         if lease.holder == identity && !is_ours {
             let holder = &lease.holder;
             let reason = "the Lease names a pod with our identity and another uid";
             warn!(holder, reason, "identities are not unique");
         }
+
         let spec = self.spec(lead, lease.transitions.saturating_add(1));
         let metadata = ObjectMeta { resource_version: lease.version.clone(), ..self.metadata(context, lead) };
         let mut patch = json!({"metadata": metadata, "spec": spec});
@@ -201,10 +205,12 @@ fn whole_seconds(ttl: Duration) -> i32 {
 /// Returns the pod's workload as the owner for garbage collection of the Lease, if RBAC permissions allow the lookup. A
 /// ReplicaSet is resolved to its own owner, because old ReplicaSets are deleted after a few rollouts.
 async fn workload(context: &PublisherContext) -> Result<Option<OwnerReference>, Failure> {
-    let (api, namespace) = (&context.api, &context.pod.namespace);
+    let api = &context.api;
+    let namespace = &context.pod.namespace;
     if !permission::is_granted(api, namespace, &Permission::GET_PODS).await? {
         return Ok(None);
     }
+
     let Some(pod) = context.pods().find::<Pod>(&context.pod.name).await? else { return Ok(None) };
     let Some(owner) = pod.controller() else { return Ok(None) };
     // Skip the Node that owns a static pod, and another pod that has the same name.
@@ -214,6 +220,7 @@ async fn workload(context: &PublisherContext) -> Result<Option<OwnerReference>, 
     if owner.kind != "ReplicaSet" || !owner.api_version.starts_with("apps/") {
         return Ok(Some(reference(owner)));
     }
+
     if !permission::is_granted(api, namespace, &Permission::GET_REPLICASETS).await? {
         return Ok(None);
     }

@@ -85,6 +85,7 @@ impl Predecessor {
         let Some(mut pod) = context.pods().find::<Pod>(name).await? else { return Ok(()) };
         let is_older = |token: Option<Token>| token.filter(|token| *token < successor);
         let mut result = Ok(());
+
         if self.settings.label
             && pod.role() == Some(LEADER)
             && let Some(token) = is_older(pod.token())
@@ -97,12 +98,14 @@ impl Predecessor {
                 Err(failure) => result = Err(failure),
             }
         }
+
         if self.settings.condition
             && let Some(token) = is_older(pod.condition().and_then(condition::token_of))
         {
             condition::clear(context, name, &pod, token, successor).await?;
             info!(holder = name, token, "the displaced leader's condition is cleared");
         }
+
         result
     }
 

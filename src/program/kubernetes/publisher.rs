@@ -85,9 +85,11 @@ pub(super) trait Publish: Send + Sync {
 /// Reconciles the published state until the election has ended and the final state is published.
 pub(super) async fn keep_published<P: Publish>(publish: P, mut context: PublisherContext, metrics: PublisherMetrics) {
     let mut retry = RetryState::new(metrics);
-    let (mut published, mut version) = (None, None);
+    let mut published = None;
+    let mut version = None;
     // The time until which the server may still apply an abandoned request.
     let mut uncertain_until: Option<Moment> = None;
+
     // Wait for the first snapshot. An error means that the election has ended.
     let _ = context.snapshots.changed().await;
     loop {
@@ -95,11 +97,13 @@ pub(super) async fn keep_published<P: Publish>(publish: P, mut context: Publishe
         if publish.needs_no_request(&desired) {
             published = Some(desired.clone());
         }
+
         if published.as_ref() == Some(&desired) {
             retry.set_pending(false);
             if uncertain_until.is_none() {
                 publish.confirmed(&desired);
             }
+
             let resend_after = uncertain_until.map_or(REQUEST_LIMIT, |until| until.since(clock::now()));
             tokio::select! {
                 // The abandoned request may have been applied after the confirmed one, so send again.
@@ -122,9 +126,11 @@ pub(super) async fn keep_published<P: Publish>(publish: P, mut context: Publishe
             }
             continue;
         }
+
         retry.set_pending(true);
         // The published state is unknown until the server confirms the request.
         published = None;
+
         let attempt = async {
             let sent = publish.send(&context, &desired).await;
             match &sent {
@@ -139,6 +145,7 @@ pub(super) async fn keep_published<P: Publish>(publish: P, mut context: Publishe
             // Abandon the request if the desired state changes.
             () = wait_for(&mut snapshots, |snapshot| publish.desired(snapshot) != desired) => None
         };
+
         match sent {
             Some(Ok(first_version)) => {
                 published = Some(desired);

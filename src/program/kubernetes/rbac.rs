@@ -23,6 +23,7 @@ impl Settings {
         };
         let pods = |verb| Permission::of(verb, "", "pods");
         let status = pods("patch").on("status");
+
         if self.label {
             for verb in ["get", "watch", "patch"] {
                 need(pods(verb), "--kube-label");
@@ -41,6 +42,7 @@ impl Settings {
             need(pods("get"), "--kube-service-selector");
             need(pods("watch"), "--kube-service-selector");
         }
+
         if let Some(name) = &self.lease {
             for verb in ["get", "patch", "create"] {
                 need(Permission::on_lease(verb, name), "--kube-lease");
@@ -49,6 +51,7 @@ impl Settings {
         if self.events {
             need(Permission::of("create", "events.k8s.io", "events"), "--kube-events");
         }
+
         permissions
     }
 

@@ -49,24 +49,37 @@ pub(super) async fn follow(
     snapshots: watch::Sender<Snapshot>,
 ) {
     let mut tracker = Tracker { identity, snapshot: Snapshot::default(), previous_holders: Vec::new() };
+    let mut label = KeptLabel::default();
+    let mut is_first = true;
     watch.started(Watch::PUBLISH_WITHIN).await;
-    let (mut is_first, mut label) = (true, KeptLabel::default());
+
     loop {
         let (leadership, now) = watch.snapshot();
-        let snapshot =
-            Snapshot { keeps_label: has_proxy && label.observe(&leadership, now), ..tracker.observe(&leadership, now) };
+        let keeps_label = has_proxy && label.observe(&leadership, now);
+        let snapshot = Snapshot { keeps_label, ..tracker.observe(&leadership, now) };
+
+        // The publishers wait for the first snapshot, so it is sent even if it equals the channel's initial value.
         snapshots.send_if_modified(|last| {
-            let differs = std::mem::take(&mut is_first) || *last != snapshot;
+            let is_new = is_first || *last != snapshot;
             last.clone_from(&snapshot);
-            differs
+            is_new
         });
+        is_first = false;
+
         // Set a timer, because a hung election would not report the end of its leadership.
-        let end = leadership.belief.as_ref().filter(|_| snapshot.lead.is_some()).map(|belief| belief.work_until);
-        let is_open = match watch.turned(&timer, end.or(label.until.filter(|until| now < *until))).await {
+        let wake_at = if snapshot.lead.is_some()
+            && let Some(belief) = &leadership.belief
+        {
+            Some(belief.work_until)
+        } else {
+            label.until.filter(|until| now < *until)
+        };
+        let is_open = match watch.turned(&timer, wake_at).await {
             Ok(is_open) => is_open,
             // If the timer fails, keep publishing the election's updates.
             Err(_) => watch.changed().await,
         };
+
         if !is_open {
             // The election has ended, so this replica no longer leads, regardless of the last update.
             snapshots.send_modify(|snapshot| snapshot.end(StepDown::Shutdown));
@@ -76,6 +89,7 @@ pub(super) async fn follow(
 }
 
 impl Snapshot {
+    /// Ends the current leadership, if there is one.
     fn end(&mut self, reason: StepDown) {
         self.keeps_label = false;
         if let Some(lead) = self.lead.take() {
@@ -91,10 +105,12 @@ pub(super) const LABEL_OVERLAP: Duration = Duration::from_secs(5);
 #[derive(Default)]
 struct KeptLabel {
     has_led: bool,
+    /// The end of [`LABEL_OVERLAP`], or `None` until another holder has been seen.
     until: Option<Moment>,
 }
 
 impl KeptLabel {
+    /// Returns true if this replica no longer leads, but keeps its label.
     fn observe(&mut self, leadership: &Leadership, now: Moment) -> bool {
         if leadership.belief.is_some() {
             *self = Self { has_led: true, until: None };
@@ -103,6 +119,7 @@ impl KeptLabel {
             self.has_led &= holder.owner.address().is_some();
             self.until.get_or_insert(now + LABEL_OVERLAP);
         }
+
         self.has_led && !leadership.is_leading(now) && self.until.is_none_or(|until| now < until)
     }
 }
@@ -120,6 +137,29 @@ const MAX_PREVIOUS_HOLDERS: usize = 4;
 
 impl Tracker {
     fn observe(&mut self, leadership: &Leadership, now: Moment) -> Snapshot {
+        self.remember_holder(leadership);
+
+        if let Some(belief) = &leadership.belief
+            && leadership.is_leading(now)
+        {
+            // A new token means a new leadership, even if the end of the last one was not seen.
+            let is_new = self.snapshot.lead.as_ref().is_none_or(|lead| lead.token != belief.token);
+            if is_new {
+                let since = wall_clock::time_of(belief.since, now);
+                let lead = Lead { token: belief.token, since, displaced: self.previous_holders.clone() };
+                self.snapshot.end(leadership.last_step_down.unwrap_or(StepDown::Expired));
+                self.snapshot.lead = Some(lead);
+            }
+        } else {
+            let reason = leadership.belief.as_ref().and_then(|belief| belief.over(now)).or(leadership.last_step_down);
+            self.snapshot.end(reason.unwrap_or(StepDown::Expired));
+        }
+
+        self.snapshot.clone()
+    }
+
+    /// Moves the holder to the front of the previous holders, unless it has this replica's identity.
+    fn remember_holder(&mut self, leadership: &Leadership) {
         if let Some(holder) = &leadership.holder
             && let Some(identity) = holder.owner.identity()
             && identity != self.identity.as_str()
@@ -128,22 +168,6 @@ impl Tracker {
             self.previous_holders.insert(0, identity.to_owned());
             self.previous_holders.truncate(MAX_PREVIOUS_HOLDERS);
         }
-        let belief = leadership.belief.as_ref();
-        match belief.filter(|_| leadership.is_leading(now)) {
-            Some(belief) if self.snapshot.lead.as_ref().is_none_or(|lead| lead.token != belief.token) => {
-                let since = wall_clock::time_of(belief.since, now);
-                let lead = Lead { token: belief.token, since, displaced: self.previous_holders.clone() };
-                // A new token means a new leadership, even if the end of the last one was not seen.
-                self.snapshot.end(leadership.last_step_down.unwrap_or(StepDown::Expired));
-                self.snapshot.lead = Some(lead);
-            }
-            Some(_) => {}
-            None => {
-                let reason = belief.and_then(|belief| belief.over(now)).or(leadership.last_step_down);
-                self.snapshot.end(reason.unwrap_or(StepDown::Expired));
-            }
-        }
-        self.snapshot.clone()
     }
 }
 

@@ -48,11 +48,14 @@ pub(super) async fn watch(mirror: LeaseMirror, mut context: PublisherContext, me
 async fn watch_while_leading(mirror: &LeaseMirror, context: &PublisherContext, lead: Option<&Lead>, metrics: &Metrics) {
     let Some(lead) = lead else { return std::future::pending().await };
     let lock = &mirror.replica.lock;
-    let (mut last_note, mut quiet) = (None, QUIET_POLLS);
+    let mut last_note = None;
+    let mut quiet = QUIET_POLLS;
+
     loop {
         sleep(mirror.ttl * POLL_EVERY_TTLS).await;
         // The Lease publisher already reports API server errors.
         let Ok(Some(lease)) = mirror.find(context).await else { continue };
+
         let is_ours = mirror.is_ours(context, &lease);
         let rival = if !is_ours && !lease.holder.is_empty() && lease.token > lead.token {
             sleep(CONFIRM_AFTER).await;
@@ -64,13 +67,16 @@ async fn watch_while_leading(mirror: &LeaseMirror, context: &PublisherContext, l
             last_note = note.clone().or(last_note);
             note
         };
+
         let was_seen = quiet < QUIET_POLLS;
         quiet = if rival.is_some() { 0 } else { quiet.saturating_add(1) };
         metrics.set_rival(quiet < QUIET_POLLS);
+
         match rival {
             Some(rival) if !was_seen => {
                 let mut words = rival.split(' ');
-                let (holder, token) = (words.next(), words.next());
+                let holder = words.next();
+                let token = words.next();
                 let reason =
                     "the Lease shows another leader of this lock at the same time: compare --redis of all replicas";
                 warn!(%lock, holder, token, reason, "lists differ");

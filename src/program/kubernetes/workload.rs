@@ -175,6 +175,7 @@ impl Workload {
                 "Kubernetes has not yet processed the last change of {self}"
             ))));
         }
+
         let outside_workload = |location: String| {
             let is_elsewhere = workload.is_rolled_out();
             let rollout = if is_elsewhere { "" } else { ", and the rollout is not complete" };
@@ -183,12 +184,14 @@ impl Workload {
                 kind: if is_elsewhere { Obstacle::HolderElsewhere } else { Obstacle::Other },
             }))
         };
+
         let pod = if is_object_name(holder) {
             api.objects::<v1::Pod>(Some(namespace)).find::<Pod>(holder).await?
         } else {
             None
         };
         let Some(pod) = pod else { return outside_workload(format!("in namespace {namespace}")) };
+
         // Only the ReplicaSet's metadata is needed, so the `Pod` type can deserialize it.
         let set = match pod.controller().filter(|owner| owner.kind == "ReplicaSet") {
             Some(owner) => api.objects::<ReplicaSet>(Some(namespace)).find::<Pod>(&owner.name).await?,
@@ -198,6 +201,7 @@ impl Workload {
         if owned.and_then(Pod::controller).map(|owner| &owner.uid) != workload.metadata.uid.as_ref() {
             return outside_workload(format!("of {self}"));
         }
+
         if !self.is_newest(&workload, &pod, set.as_ref()) {
             return Ok(Some(self.explain_older(api, &workload, holder, &pod).await));
         }

@@ -73,6 +73,7 @@ impl Campaign {
                 Event::NotHealthy { failure, failures: self.failures, is_first_result: self.is_healthy.is_none() }
             }
         };
+
         let is_healthy = event == Event::Healthy;
         if self.is_healthy.replace(is_healthy) == Some(is_healthy) {
             return Vec::new();

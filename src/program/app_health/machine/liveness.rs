@@ -71,6 +71,6 @@ impl Liveness {
 
     /// Returns the failure that has reached the threshold, if any.
     pub(super) fn verdict(&self) -> Option<Cause> {
-        self.fault().filter(|_| self.failures >= self.threshold)
+        if self.failures >= self.threshold { self.fault() } else { None }
     }
 }

@@ -38,7 +38,7 @@ impl Machine {
     /// Returns the reason why the app does not serve, with its earlier failures.
     pub(in crate::program::app_health) fn explanation(&self, now: Moment) -> Option<AppFault> {
         let current = self.fault.clone().or_else(|| self.liveness.as_ref().and_then(Liveness::fault));
-        let earlier = self.failures.as_ref().filter(|_| !matches!(self.phase, Phase::Serving { .. }));
+        let earlier = if matches!(self.phase, Phase::Serving { .. }) { None } else { self.failures.as_ref() };
         let is_starting = if self.outage_since().is_some() { self.is_starting(now) } else { self.awaits_liveness(now) };
         let is_starting = is_starting && !self.is_liveness_failing();
         let Some(earlier) = earlier else {
