@@ -31,7 +31,7 @@ pub(super) fn check(target: &Target, nodes: &[ExaminedNode]) -> Vec<Finding> {
     for (node, settings) in nodes.iter().zip(&target.nodes) {
         let mut check = NodeCheck { node: &node.name, target, settings, findings: Vec::new() };
         match &node.facts {
-            Err(failure) => check.void(failure.kind, failure.text.clone()),
+            Err(failure) => check.add_void(failure.kind, failure.text.clone()),
             Ok(facts) => check.check_facts(facts, node.may_subscribe),
         }
         check.check_usage(&node.usage);
@@ -40,31 +40,39 @@ pub(super) fn check(target: &Target, nodes: &[ExaminedNode]) -> Vec<Finding> {
         }
         findings.append(&mut check.findings);
     }
+
     check_same_server(nodes, &mut findings);
-    check_all_nodes(nodes, &mut findings);
+    check_node_count(nodes.len(), &mut findings);
+    check_same_host(nodes, &mut findings);
     findings
 }
 
 /// Builds the observation of the lock, discounting nodes with a finding that disqualifies their vote.
 pub(super) fn observe(nodes: &[ExaminedNode], findings: &[Finding]) -> Observation {
-    let void = |node: &ExaminedNode| {
-        let mut here = findings.iter().filter(|finding| finding.nodes.contains(&node.name));
-        here.find_map(|finding| {
-            let is_full = finding.problem == Problem::Memory;
-            if let Problem::Void(kind) = finding.problem { Some(kind) } else { is_full.then_some(Kind::Oom) }
-        })
+    Observation::new(nodes.iter().map(|node| node_state(node, findings)).collect())
+}
+
+fn node_state(node: &ExaminedNode, findings: &[Finding]) -> NodeState {
+    let rejection = findings.iter().filter(|finding| finding.nodes.contains(&node.name)).find_map(rejection_of);
+    let lock = node.facts.as_ref().ok().and_then(|facts| facts.lock.as_ref());
+
+    // A node that rejects writes still counts for the current leader.
+    let answer = if let Some(lock) = lock
+        && rejection.is_none_or(Kind::refuses_writes)
+    {
+        lock.seen.as_ref().map_err(|failure| failure.kind)
+    } else {
+        Err(rejection.unwrap_or(Kind::Unknown))
     };
-    let state = |node: &ExaminedNode| {
-        let rejection = void(node);
-        let seen = node.facts.as_ref().ok().and_then(|facts| facts.lock.as_ref()).map(|lock| &lock.seen);
-        // A node that rejects writes still counts for the current leader.
-        let answer = match seen.filter(|_| rejection.is_none_or(Kind::refuses_writes)) {
-            Some(seen) => seen.as_ref().map_err(|failure| failure.kind),
-            None => Err(rejection.unwrap_or(Kind::Unknown)),
-        };
-        NodeState { rejection, ..NodeState::new(node.name.clone(), answer) }
-    };
-    Observation::new(nodes.iter().map(state).collect())
+    NodeState { rejection, ..NodeState::new(node.name.clone(), answer) }
+}
+
+/// Returns the error that keeps a node with this finding from voting for a new leader.
+fn rejection_of(finding: &Finding) -> Option<Kind> {
+    if let Problem::Void(kind) = finding.problem {
+        return Some(kind);
+    }
+    (finding.problem == Problem::Memory).then_some(Kind::Oom)
 }
 
 /// The checks of one node.
@@ -82,45 +90,50 @@ impl NodeCheck<'_> {
 
     /// Adds a finding that the node cannot vote. Only the first finding of each kind is kept, because it is the most
     /// precise.
-    fn void(&mut self, kind: Kind, what: impl Into<String>) {
-        if self.found(kind).is_none() {
+    fn add_void(&mut self, kind: Kind, what: impl Into<String>) {
+        if self.find_void(kind).is_none() {
             self.add(Problem::Void(kind), what);
         }
     }
 
-    fn found(&mut self, kind: Kind) -> Option<&mut Finding> {
+    /// Returns the finding that the node cannot vote because of this general kind of error.
+    fn find_void(&mut self, kind: Kind) -> Option<&mut Finding> {
         let is_same_kind = |known: Problem| matches!(known, Problem::Void(known) if known.general() == kind.general());
         self.findings.iter_mut().find(|finding| is_same_kind(finding.problem))
     }
 
     fn check_facts(&mut self, facts: &Facts, may_subscribe: bool) {
         for fault in &facts.profile.faults {
-            self.failed(fault, facts);
+            self.add_failure(fault, facts);
         }
         if facts.profile.info().old_version().is_some()
-            && let Some(finding) = self.found(Kind::Unsupported)
+            && let Some(finding) = self.find_void(Kind::Unsupported)
         {
             "use Redis 5.0 or newer, or Valkey".clone_into(&mut finding.remedy);
         }
+
         let Some(lock) = &facts.lock else { return };
+        if !lock.denied.is_empty() {
+            self.add_acl_failure(facts, &format!("user {} may not use {}", facts.user, lock.denied.join(", ")));
+        }
+
         // If scripts cannot run at all, a finding already reports that.
         let has_scripts = facts.profile.has_info_in_scripts.is_some();
-        if !lock.denied.is_empty() {
-            self.permissions(facts, &format!("user {} may not use {}", facts.user, lock.denied.join(", ")));
-        }
         match &lock.seen {
             Ok(seen) => self.check_lock(seen, &lock.state.clone().unwrap_or_default(), facts),
-            Err(failure) if failure.kind == Kind::Wrongtype => self.check_type(lock),
-            Err(failure) if has_scripts => self.failed(failure, facts),
+            Err(failure) if failure.kind == Kind::Wrongtype => self.add_wrong_type(lock),
+            Err(failure) if has_scripts => self.add_failure(failure, facts),
             Err(_) => {}
         }
+
         for rejection in &lock.rejections {
             if rejection.kind == Kind::Oom {
                 self.add(Problem::Memory, "its memory is full, so it rejects writes");
             } else {
-                self.failed(rejection, facts);
+                self.add_failure(rejection, facts);
             }
         }
+
         self.check_settings(&facts.profile);
         if has_scripts && !lock.can_use_evalsha {
             self.add(Problem::Evalsha, "EVALSHA is denied or unknown, so every script is sent whole");
@@ -131,17 +144,19 @@ impl NodeCheck<'_> {
         }
     }
 
-    fn failed(&mut self, failure: &Failure, facts: &Facts) {
+    /// Adds the finding for a failed request.
+    fn add_failure(&mut self, failure: &Failure, facts: &Facts) {
         if failure.kind == Kind::Noperm {
-            return self.permissions(facts, &format!("user {}: {}", facts.user, failure.text));
+            return self.add_acl_failure(facts, &format!("user {}: {}", facts.user, failure.text));
         }
-        self.void(failure.kind, failure.text.clone());
+        self.add_void(failure.kind, failure.text.clone());
     }
 
-    fn permissions(&mut self, facts: &Facts, what: &str) {
-        self.void(Kind::Noperm, what);
+    /// Adds a finding of missing ACL permissions, with the `ACL SETUSER` command that grants them.
+    fn add_acl_failure(&mut self, facts: &Facts, what: &str) {
+        self.add_void(Kind::Noperm, what);
         let acl = acl(&self.target.lock, self.settings, facts);
-        if let Some(finding) = self.found(Kind::Noperm) {
+        if let Some(finding) = self.find_void(Kind::Noperm) {
             finding.acl = Some(acl);
         }
     }
@@ -153,6 +168,7 @@ impl NodeCheck<'_> {
             let policy = info.text("maxmemory_policy");
             self.add(Problem::Eviction, format!("maxmemory-policy is {policy}, and maxmemory is set"));
         }
+
         // Only a primary's Redis replicas can be promoted. INFO has `min_slaves_good_slaves` only if
         // min-replicas-to-write is set.
         let replicas = info.number("connected_slaves");
@@ -166,6 +182,7 @@ impl NodeCheck<'_> {
             }
             self.findings.push(finding);
         }
+
         if profile.has_info_in_scripts == Some(false) && !info.text("run_id").is_empty() {
             self.add(Problem::ScriptInfo, "INFO is denied in scripts, but allowed outside of them");
         }
@@ -178,47 +195,52 @@ impl NodeCheck<'_> {
         if let Some(database) = usage.other_database {
             self.add(Problem::OtherDatabase, format!("a replica holds {} in database {database}", self.target.lock));
         }
+
         let quarantine = self.target.timing.quarantine();
-        if let Some(ttl) = usage.backlog_ttl.filter(|ttl| *ttl < quarantine) {
-            let (ttl, quarantine) = (Short(ttl), Short(quarantine));
-            self.add(
-                Problem::BacklogTtl,
-                format!("repl-backlog-ttl is {ttl}, less than the quarantine of {quarantine}"),
-            );
+        if let Some(ttl) = usage.backlog_ttl
+            && ttl < quarantine
+        {
+            let what = format!("repl-backlog-ttl is {}, less than the quarantine of {}", Short(ttl), Short(quarantine));
+            self.add(Problem::BacklogTtl, what);
         }
     }
 
-    fn check_type(&mut self, facts: &LockFacts) {
-        let [lock, state] = &facts.types;
-        let is_state = facts.state.as_ref().is_err_and(|failure| failure.kind == Kind::Wrongtype);
-        let (key, found) = match is_state {
-            true => (self.target.lock.state_key(), state),
-            false => (self.target.lock.as_str().to_owned(), lock),
-        };
+    /// Adds a finding that the state key or the lock key has the wrong Redis type.
+    fn add_wrong_type(&mut self, facts: &LockFacts) {
+        let [lock_type, state_type] = &facts.types;
+        let is_state_key = facts.state.as_ref().is_err_and(|failure| failure.kind == Kind::Wrongtype);
+        let key = if is_state_key { self.target.lock.state_key() } else { self.target.lock.as_str().to_owned() };
+        let found = if is_state_key { state_type } else { lock_type };
+
         let found = found.as_ref().map_or_else(|| "another type".to_owned(), |found| format!("type {found}"));
-        self.void(Kind::Wrongtype, format!("the key {key} already exists, with {found}"));
+        self.add_void(Kind::Wrongtype, format!("the key {key} already exists, with {found}"));
     }
 
     /// Checks the lock's keys.
     fn check_lock(&mut self, seen: &Answer, state: &LockState, facts: &Facts) {
         if seen.verdict == Verdict::Newer {
-            let (key, v) = (self.target.lock.state_key(), &state.version);
-            return self
-                .void(Kind::NewerState, format!("{key} has version {v}, but this redleader supports only version 1"));
+            let key = self.target.lock.state_key();
+            let what = format!("{key} has version {}, but this redleader supports only version 1", state.version);
+            return self.add_void(Kind::NewerState, what);
         }
+
         let is_held = seen.verdict == Verdict::Seen;
         if is_held && seen.left.is_none() {
             self.add(Problem::NoExpiry, format!("the lock key {} has no expiry", self.target.lock));
         }
-        let holder = seen.owner.as_ref().filter(|_| is_held);
+
+        let holder = if is_held { seen.owner.as_ref() } else { None };
         let identity = holder.and_then(|holder| holder.identity());
         if holder.is_some() && identity.is_none() {
-            self.add(
-                Problem::Foreign,
-                format!("the lock key {} is held by a client that is not redleader", self.target.lock),
-            );
+            let what = format!("the lock key {} is held by a client that is not redleader", self.target.lock);
+            self.add(Problem::Foreign, what);
         }
-        self.check_holder(seen.ttl, identity, state);
+
+        self.check_holder_ttl(seen.ttl, identity);
+        if let Some(identity) = identity {
+            self.check_holder_nodes(identity, &state.list);
+        }
+
         if seen.quarantined {
             let whole = Short(self.target.timing.quarantine());
             let what = match quarantine_left(&self.target.timing, seen, state, facts) {
@@ -229,61 +251,78 @@ impl NodeCheck<'_> {
         }
     }
 
-    /// Compares the last holder's settings with those given to `doctor`.
-    fn check_holder(&mut self, ttl: Duration, identity: Option<&str>, state: &LockState) {
+    /// Compares the last holder's TTL with the TTL and the quarantine given to `doctor`.
+    fn check_holder_ttl(&mut self, ttl: Duration, identity: Option<&str>) {
         let timing = &self.target.timing;
         let who = identity.unwrap_or("the last holder");
         let minimum = ttl * (1000 + timing.margin_permille()) / 1000;
+
         if timing.quarantine() < minimum {
-            self.add(
-                Problem::Quarantine,
-                format!(
-                    "--quarantine {} must be at least {} = (1 + {}) x the TTL {} of {who}",
-                    Short(timing.quarantine()),
-                    Short(minimum),
-                    Percent(timing.margin_permille()),
-                    Short(ttl)
-                ),
+            let what = format!(
+                "--quarantine {} must be at least {} = (1 + {}) x the TTL {} of {who}",
+                Short(timing.quarantine()),
+                Short(minimum),
+                Percent(timing.margin_permille()),
+                Short(ttl)
             );
+            self.add(Problem::Quarantine, what);
         } else if identity.is_some() && !ttl.is_zero() && ttl != timing.ttl() {
             self.add(Problem::Ttl, format!("{who} uses a TTL of {}, but --ttl is {}", Short(ttl), Short(timing.ttl())));
         }
-        let theirs = state.list.as_str();
+    }
+
+    /// Compares the fingerprint of the holder's node list with that of `--redis`.
+    fn check_holder_nodes(&mut self, holder: &str, theirs: &str) {
         let ours = fingerprint(self.target.nodes.iter().map(|node| &node.url));
-        if identity.is_some() && !theirs.is_empty() && theirs != ours {
-            let set = |list: &str| list.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
-            let (theirs, ours) = (set(theirs), set(&ours));
-            let (more, less) = (theirs.difference(&ours).count(), ours.difference(&theirs).count());
-            let verdict = if more + less <= 1 { "normal in a rolling update" } else { "not safe" };
-            self.add(
-                Problem::List,
-                format!("{who} uses another list, with {more} more and {less} fewer than --redis: {verdict}"),
-            );
+        if theirs.is_empty() || theirs == ours {
+            return;
         }
+
+        let their_nodes: BTreeSet<&str> = theirs.split(',').collect();
+        let our_nodes: BTreeSet<&str> = ours.split(',').collect();
+        let more = their_nodes.difference(&our_nodes).count();
+        let fewer = our_nodes.difference(&their_nodes).count();
+
+        let verdict = if more + fewer <= 1 { "normal in a rolling update" } else { "not safe" };
+        let what = format!("{holder} uses another list, with {more} more and {fewer} fewer than --redis: {verdict}");
+        self.add(Problem::List, what);
     }
 
     fn check_clock(&mut self, clock: &Clock) {
-        let quarantine = self.target.timing.quarantine();
-        let (off, error) = (clock.offset_from_others, clock.offset_error());
-        let is_beyond = |limit: Duration| off.unsigned_abs() > micros(limit) + error.unsigned_abs();
-        let max = MAX_OFFSET.min(quarantine / 8);
-        let what = |limit: Duration| {
-            format!("its clock is {} off the median of all nodes, more than {}", signed_seconds(off), Short(limit))
-        };
-        if is_beyond(quarantine / 2) {
-            self.add(Problem::Void(Kind::Clock), what(quarantine / 2));
-        } else if is_beyond(max) {
-            self.add(Problem::ClockOffset, what(max));
-        }
+        self.check_clock_offset(clock);
         if clock.stepped != 0 {
             self.add(Problem::ClockStep, format!("its clock stepped by {} just now", signed_seconds(clock.stepped)));
         }
+        self.check_clock_rate(clock);
+    }
+
+    /// Reports an offset from the other nodes that exceeds a limit by more than the measurement error.
+    fn check_clock_offset(&mut self, clock: &Clock) {
+        let offset = clock.offset_from_others;
+        let error = clock.offset_error();
+        let is_beyond = |limit: Duration| offset.unsigned_abs() > micros(limit) + error.unsigned_abs();
+        let what = |limit: Duration| {
+            format!("its clock is {} off the median of all nodes, more than {}", signed_seconds(offset), Short(limit))
+        };
+
+        let quarantine = self.target.timing.quarantine();
+        let vote_limit = quarantine / 2;
+        let warning_limit = MAX_OFFSET.min(quarantine / 8);
+        if is_beyond(vote_limit) {
+            self.add(Problem::Void(Kind::Clock), what(vote_limit));
+        } else if is_beyond(warning_limit) {
+            self.add(Problem::ClockOffset, what(warning_limit));
+        }
+    }
+
+    fn check_clock_rate(&mut self, clock: &Clock) {
         // A quarter of the clock margin, in parts per million.
         let limit = i64::from(self.target.timing.margin_permille()) * 1000 / 4;
         if let Some((rate, error)) = clock.rate
             && rate.abs() > limit + error
         {
-            let (rate, limit) = (signed_percent(rate), signed_percent(limit));
+            let rate = signed_percent(rate);
+            let limit = signed_percent(limit);
             let limit = limit.trim_start_matches('+');
             self.add(Problem::ClockRate, format!("its clock rate is off by {rate}, more than {limit} (margin/4)"));
         }
@@ -293,14 +332,16 @@ impl NodeCheck<'_> {
 /// Returns the remaining quarantine, or `None` if it has not started because no replica has contacted the node yet.
 fn quarantine_left(timing: &Timing, seen: &Answer, state: &LockState, facts: &Facts) -> Option<Duration> {
     let run = facts.profile.info().text("run_id");
-    let (born, now) = (state.born, seen.time_us / 1000);
-    let over = born.saturating_add(millis(timing.quarantine()));
+    let now_ms = seen.time_us / 1000;
+    let end_ms = state.born.saturating_add(millis(timing.quarantine()));
+
     // A marker whose quarantine has already elapsed predates a promotion.
-    if state.run != run || !(born..over).contains(&now) {
+    if state.run != run || !(state.born..end_ms).contains(&now_ms) {
         return None;
     }
+
     // Round up to tenths of a second, so that nodes whose quarantines end together share a finding.
-    Some(Duration::from_millis(over.saturating_sub(now).div_ceil(100) * 100))
+    Some(Duration::from_millis(end_ms.saturating_sub(now_ms).div_ceil(100) * 100))
 }
 
 /// Detects two addresses of the same server, or of a primary and its Redis replica.
@@ -316,15 +357,15 @@ fn check_same_server(nodes: &[ExaminedNode], findings: &mut Vec<Finding>) {
             } else {
                 continue;
             };
+
             findings.push(Finding::at(&node.name, Problem::Void(Kind::SameNode), what));
             break;
         }
     }
 }
 
-/// Checks the number of nodes, and that they are not all on one host.
-fn check_all_nodes(nodes: &[ExaminedNode], findings: &mut Vec<Finding>) {
-    let number = nodes.len();
+/// Checks that the number of nodes is odd, and tolerates a failure.
+fn check_node_count(number: usize, findings: &mut Vec<Finding>) {
     if number < 3 {
         let problem = if number == 1 { Problem::OneNode } else { Problem::FewNodes };
         findings.push(Finding::of_all(problem, format!("{}: no failure is tolerated", count(number, "Redis node"))));
@@ -333,11 +374,15 @@ fn check_all_nodes(nodes: &[ExaminedNode], findings: &mut Vec<Finding>) {
         let what = format!("{number} Redis nodes tolerate {tolerated}, the same as {}", number - 1);
         findings.push(Finding::of_all(Problem::EvenNodes, what));
     }
+}
+
+/// Detects that all nodes are on one host. It reports nothing unless every node has answered.
+fn check_same_host(nodes: &[ExaminedNode], findings: &mut Vec<Finding>) {
     let addresses: Option<Vec<Option<IpAddr>>> =
         nodes.iter().map(|node| node.facts.as_ref().ok().map(|facts| facts.address)).collect();
-    if let Some(addresses) = addresses.filter(|addresses| addresses.len() > 1)
-        && addresses.iter().all(|address| *address == addresses[0])
-    {
+    let Some(addresses) = addresses else { return };
+
+    if addresses.len() > 1 && addresses.iter().all(|address| *address == addresses[0]) {
         let host = addresses[0].map_or_else(|| "this host".to_owned(), |address| format!("one host, {address}"));
         findings.push(Finding::of_all(Problem::OneHost, format!("all Redis nodes are on {host}")));
     }
