@@ -59,6 +59,7 @@ pub fn public(endpoints: Endpoints) -> Router {
     let stream = move |State(endpoints): State<Arc<Endpoints>>, uri: Uri| {
         ready(with_validity(&endpoints.watch, &uri, |limit| stream::answer(&endpoints, limit, &streams)))
     };
+
     let router =
         if endpoints.proxy.is_some() { Router::new().route("/drained", get(handover::drained)) } else { Router::new() };
     router

@@ -74,6 +74,7 @@ async fn keep_written(mut writer: Writer, mut stopped: oneshot::Receiver<()>) {
     writer.watch.started(Watch::PUBLISH_WITHIN).await;
     loop {
         writer.write().await;
+
         let now = writer.watch.now();
         let retry = writer.has_failed.then(|| now + RETRY);
         let wake_at = writer.watch.leadership().next_turn(now).into_iter().chain(retry).min();
@@ -92,6 +93,7 @@ async fn keep_written(mut writer: Writer, mut stopped: oneshot::Receiver<()>) {
             more = turned => if !more { break },
         }
     }
+
     let path = writer.path.clone();
     // Use a blocking thread, as for writes, because the file system may hang.
     let removed = tokio::task::spawn_blocking(move || fs::remove_file(path)).await;
@@ -106,6 +108,7 @@ impl Writer {
         let json = Lines::json(&report);
         let path = self.path.clone();
         let written = tokio::task::spawn_blocking(move || replace(&path, json.as_bytes(), report.leading)).await;
+
         match written.unwrap_or_else(|gone| Err(io::Error::other(gone))) {
             Ok(()) if self.has_failed => {
                 self.has_failed = false;

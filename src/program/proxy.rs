@@ -97,10 +97,12 @@ impl Proxy {
     fn spawn_tasks(self, context: Context, listeners: Vec<Listener>, is_wrapped: bool) -> io::Result<LocalRuntime> {
         let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default())?;
         let _inside = runtime.enter();
+
         let router = Rc::new(Router::new(context, self.status));
         for listener in listeners {
             spawn_local(listener.serve(Rc::clone(&router))?);
         }
+
         let timer = BootTimer::new()?;
         spawn_local(async move {
             let open_gate = async {
@@ -115,6 +117,7 @@ impl Proxy {
                 // This is the only place that sets it.
                 let _ = self.shutdown.finished.set(());
             };
+
             // The gate opens before `follow_holder` wakes the held requests.
             tokio::join!(biased; open_gate, close_gate, router.follow_holder(), stop);
         });

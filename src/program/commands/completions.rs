@@ -24,6 +24,7 @@ fn manual() -> CommandOutput {
     let whole = clap_mangen::Man::new(command.clone());
     let mut written = whole.render(&mut page);
     let mut text = String::from_utf8_lossy(&page).into_owned();
+
     for sub in command.get_subcommands().filter(|sub| !sub.is_hide_set()) {
         let man = clap_mangen::Man::new(sub.clone());
         let mut part = Vec::new();
@@ -31,6 +32,7 @@ fn manual() -> CommandOutput {
             .and_then(|()| man.render_synopsis_section(&mut part))
             .and_then(|()| man.render_description_section(&mut part))
             .and_then(|()| man.render_options_section(&mut part));
+
         text.push_str(&format!(".SH {}\n", sub.get_name().to_uppercase()));
         // Turn the subcommand's sections into subsections, and drop its repeated macro definitions.
         let lines = String::from_utf8_lossy(&part).into_owned();
@@ -39,6 +41,7 @@ fn manual() -> CommandOutput {
             text.push('\n');
         }
     }
+
     match written {
         Ok(()) => CommandOutput::built_in(&text),
         Err(err) => CommandOutput::error(ExitCode::Failed, format!("cannot write the manual page: {err}")),

@@ -47,6 +47,7 @@ pub async fn demo(config: DemoConfig) -> CommandOutput {
             Ok(processes) => processes,
             Err(error) => return end(ExitCode::Degraded, config.output, &[format!("demo: {error}")]),
         };
+
         let shown = tokio::select! {
             biased;
             reason = &mut interrupted => {

@@ -27,11 +27,13 @@ pub fn exec(args: &DieWithParentArgs) -> io::Error {
     if let Err(error) = set_parent_process_death_signal(Some(Signal::KILL)) {
         return error.into();
     }
+
     // If the parent died before the signal was set, the signal never arrives.
     let parent = getppid().map(|pid| pid.as_raw_nonzero().get().unsigned_abs());
     if parent != Some(args.parent) {
         return io::Error::other("the parent process has exited");
     }
+
     let Some((program, rest)) = args.program.split_first() else {
         return io::Error::other("no command was given");
     };
@@ -42,6 +44,7 @@ pub fn exec(args: &DieWithParentArgs) -> io::Error {
         log::print_supervision_error(args.json, warning);
         log::finish();
     }
+
     let error = match &args.inherited {
         None if args.check => exec_check(Command::new(program).args(rest)),
         None => Command::new(program).args(rest).exec(),

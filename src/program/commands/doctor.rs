@@ -40,14 +40,17 @@ pub async fn doctor(config: DoctorConfig) -> CommandOutput {
     {
         return CommandOutput::without_nodes(&error);
     }
+
     // An unusable kubeconfig or service account is reported by the checks.
     let origin = target.lease.as_ref().map(LeaseLock::origin).or_else(|| kubernetes.as_ref().map(Settings::origin));
     let origin = origin.and_then(Result::ok);
+
     if !measure.is_zero() && target.lease.is_none() && io::stderr().is_terminal() {
         log::print(format_args!("measuring the clocks of the Redis nodes for {}", humantime::format_duration(measure)));
     }
     let mut nodes = join_all(target.nodes.iter().map(|node| ExaminedNode::examine(node, &target, measure))).await;
     clock::compare(nodes.iter_mut().filter_map(|node| node.clock.as_mut()).collect());
+
     let change = next.map(|next| Change::new(&target.nodes, &next));
     let (seen, mut findings) = match &target.lease {
         Some(lease) => match lease::check(lease, &target).await {
@@ -59,12 +62,14 @@ pub async fn doctor(config: DoctorConfig) -> CommandOutput {
             (check::observe(&nodes, &findings).with_usage(target.timing.quarantine()), findings)
         }
     };
+
     if seen.voters() < seen.quorum() {
         findings.iter_mut().for_each(Finding::without_quorum);
     }
     if seen.is_unused {
         findings.iter_mut().for_each(Finding::without_replicas);
     }
+
     findings.extend(change.as_ref().and_then(|change| change.finding(target.timing.quarantine())));
     if let Some(settings) = kubernetes {
         findings.extend(publishing(&settings, plugin_wait).await);
@@ -74,12 +79,14 @@ pub async fn doctor(config: DoctorConfig) -> CommandOutput {
     let faults =
         if has_replicas { app_faults::of_replicas(&target, &seen, control.as_ref()).await } else { Vec::new() };
     findings.extend(app::check(proxy.as_ref(), target.lock.as_str(), seen.holder().as_ref(), faults).await);
+
     let findings = merge(findings);
     let code = match findings.iter().map(|finding| finding.severity).max() {
         None => ExitCode::Success,
         Some(Severity::Warning) => ExitCode::Degraded,
         Some(Severity::Refused) => ExitCode::Refused,
     };
+
     let report = Report { target: &target, nodes, seen, measured: measure, origin, change, findings };
     let text = match output {
         Output::Text => page::text(&report),

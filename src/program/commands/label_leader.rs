@@ -26,10 +26,12 @@ pub async fn label_leader(config: LabelLeaderConfig) -> CommandOutput {
     if let Some(missing) = rbac::still_missing(async || selector.missing_permissions(&api).await).await {
         return CommandOutput::error(ExitCode::Refused, missing);
     }
+
     let answer = |message: String, pod: Option<String>| {
         CommandOutput::answer(ExitCode::Success, output, &message, json!({"pod": pod}))
     };
     let nothing_to_do = |reason: &str| answer(format!("nothing to do: {reason}"), None);
+
     let deadline = clock::now() + timeout;
     loop {
         let (is_final, output) = match selector.label_leader(&api).await {

@@ -98,7 +98,8 @@ impl Observation {
     pub fn new(mut nodes: Vec<NodeState>) -> Self {
         let mut runs = BTreeSet::new();
         for node in nodes.iter_mut().filter(|node| node.run.is_some_and(|run| !runs.insert(run))) {
-            (node.vote, node.error) = (Vote::Void, Some(Kind::SameNode));
+            node.vote = Vote::Void;
+            node.error = Some(Kind::SameNode);
         }
         Self { nodes, is_unused: false }
     }
@@ -121,8 +122,10 @@ impl Observation {
     pub fn with_clocks(mut self, replies: &[Option<Reply>], quarantine: Duration) -> Self {
         // Compute the offset of a node's TIME from the local clock, and its error bound.
         let clock = |(seen, reply): (&NodeState, &Option<Reply>)| {
-            let (time, reply) = (signed(seen.time_us?), reply.as_ref()?);
-            let (sent, received) = (signed(reply.sent.as_micros()), signed(reply.received.as_micros()));
+            let time = signed(seen.time_us?);
+            let reply = reply.as_ref()?;
+            let sent = signed(reply.sent.as_micros());
+            let received = signed(reply.received.as_micros());
             Some((time - (sent + received) / 2, (received - sent) / 2))
         };
         let clocks: Vec<Option<(i64, i64)>> = self.nodes.iter().zip(replies).map(clock).collect();

@@ -64,8 +64,10 @@ impl LockReader {
                 self.ask(node);
             }
         }
+
         let deadline = self.deadline(limit);
         while !self.nodes.iter().all(|node| node.is_settled) && self.receive(deadline).await {}
+
         let replies: Vec<Option<Reply>> = self.nodes.iter().map(|node| node.reply.clone()).collect();
         let nodes = self.target.names().into_iter().zip(&replies);
         let nodes = nodes.map(|(name, reply)| NodeState::of_reply(name, reply.as_ref())).collect();
@@ -74,10 +76,11 @@ impl LockReader {
         if self.target.lease.is_some() && seen.nodes[0].error.is_some() {
             seen.nodes[0].detail = self.inbox.last_error.borrow().as_ref().map(|failure| failure.text.clone());
         }
+
         if seen.is_open() {
             // An observation only reads, so check separately whether a node would reject a new leader's writes.
             for (node, rejection) in seen.nodes.iter_mut().zip(self.rejections(self.deadline(limit)).await) {
-                node.rejection = node.rejection.or(rejection).filter(|_| node.error.is_none());
+                node.rejection = if node.error.is_none() { node.rejection.or(rejection) } else { None };
             }
         }
         seen

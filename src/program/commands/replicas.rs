@@ -56,6 +56,7 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
         table(&mut out, COLUMNS, replicas.iter().map(row));
         out.push("");
     }
+
     if was_asked {
         let answered = count(replicas.len(), "replica");
         let ready = count(replicas.iter().filter(|replica| replica.can_take_over()).count(), "standby");
@@ -63,6 +64,7 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
     } else {
         out.push(format_args!("{lock}: the replicas are unknown, because no Redis node could be asked"));
     }
+
     for replica in replicas {
         if let Some(revision) = &replica.revision {
             let readiness = if replica.ready { "ready" } else { "not ready" };
@@ -72,6 +74,7 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
             wrap(&mut out, "", "  ", &format!("{}: {finding}", replica.identity));
         }
     }
+
     if *unanswered > 0 {
         let causes = "an older version, a stalled process, or a missing ACL permission +publish";
         let silent = count(*unanswered, "other replica");

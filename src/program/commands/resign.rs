@@ -22,6 +22,7 @@ pub async fn resign(config: ResignConfig) -> CommandOutput {
     let ResignConfig { ref control, cooldown, ref to, timeout, .. } = config;
     let waits = timeout != Some(Duration::ZERO);
     let before = if waits { control::report(control).await } else { None };
+
     let time = cooldown.map(|time| format!("for={}ms", time.as_millis()));
     // An identity contains no characters that need escaping in a query string.
     let query = time.into_iter().chain(to.as_ref().map(|to| format!("to={to}"))).collect::<Vec<_>>().join("&");
@@ -29,6 +30,7 @@ pub async fn resign(config: ResignConfig) -> CommandOutput {
         Ok(accepted) => accepted,
         Err(error) => return error.into(),
     };
+
     let began = clock::now();
     let end = match &before {
         // A standby has no successor.
@@ -37,6 +39,7 @@ pub async fn resign(config: ResignConfig) -> CommandOutput {
         None if waits => End::Unreachable,
         None => End::NotAwaited,
     };
+
     let end = match end {
         End::NewLeader { report, .. } => {
             let deadline = timeout.map_or(clock::now() + MAX_START, |timeout| began + timeout);
@@ -45,6 +48,7 @@ pub async fn resign(config: ResignConfig) -> CommandOutput {
         }
         End::NotAwaited | End::TimedOut(..) | End::Unreachable => end,
     };
+
     let held_lock = before.as_ref().is_some_and(holds_lock);
     outcome::describe(config, accepted, held_lock, end).await
 }

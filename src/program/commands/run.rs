@@ -132,6 +132,7 @@ fn create_election(
     let metrics = Metrics::new(replica, &target.names())?;
     metrics.set_rank(*rank);
     metrics.set_node_timeout(target.timing.node_timeout());
+
     let rules = ElectionConfig {
         timing: target.timing.with_stop_timeout(step_down),
         guarded: programs.is_any() || config.proxy.is_some(),
@@ -147,6 +148,7 @@ fn create_election(
     if let Some(proxy) = &config.proxy {
         election.advertise(proxy.peer_address);
     }
+
     let reporter = Reporter::new(replica.clone()).with_child(!config.promises_validity());
     let endpoints = Endpoints {
         watch,
@@ -237,7 +239,9 @@ fn start_auto_handover(
 }
 
 fn log_started(config: &Config, stops_within: Duration) {
-    let (lock, identity, nodes) = (&config.target.lock, &config.identity, config.target.names().join(","));
+    let lock = &config.target.lock;
+    let identity = &config.identity;
+    let nodes = config.target.names().join(",");
     info!(%lock, %identity, %nodes, stops_within = %Short(stops_within), "started");
     let of_lease = config.target.lease.as_ref().map(LeaseLock::origin);
     // The clients exist by now, so the settings have been loaded.

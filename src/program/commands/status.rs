@@ -35,6 +35,7 @@ async fn show(config: StatusConfig) -> io::Result<CommandOutput> {
         plugin::wait(&lease.cluster, plugin_wait).await?;
     }
     let origin = target.lease.as_ref().map(LeaseLock::origin).transpose().map_err(io::Error::other)?;
+
     let mut reader = LockReader::start(target.clone())?;
     loop {
         let next = clock::now() + WATCH_EVERY;
@@ -45,6 +46,7 @@ async fn show(config: StatusConfig) -> io::Result<CommandOutput> {
         if !watch {
             return Ok(page);
         }
+
         let mut out = io::stdout();
         let clear = if output == Output::Text && out.is_terminal() { "\x1b[H\x1b[2J" } else { "" };
         let gap = if output == Output::Text && !out.is_terminal() { "\n" } else { "" };
@@ -109,11 +111,16 @@ async fn replica(control: Option<&ControlAddress>, lock: &str) -> Option<serde_j
 /// Shows the local replica's wait for each node of an unheld lock. That replica may have seen a loss of data of which
 /// the node has no record (protocol rules 9 and 21).
 fn add_local_quarantine(seen: &mut Observation, replica: Option<&serde_json::Value>) {
-    let local = replica.filter(|_| seen.holder().is_none()).and_then(|report| report["nodes"].as_array());
+    if seen.holder().is_some() {
+        return;
+    }
+
+    let local = replica.and_then(|report| report["nodes"].as_array());
     for node in seen.nodes.iter_mut().filter(|node| matches!(node.vote, Vote::Free | Vote::Quarantined)) {
         let view = local.into_iter().flatten().find(|view| view["node"] == node.node.as_str());
         if let Some(ms @ 1..) = view.and_then(|view| view["quarantineMs"].as_u64()) {
-            (node.vote, node.left) = (Vote::Quarantined, node.left.max(Some(Duration::from_millis(ms))));
+            node.vote = Vote::Quarantined;
+            node.left = node.left.max(Some(Duration::from_millis(ms)));
             seen.is_unused = false;
         }
     }
@@ -161,12 +168,14 @@ fn text(lock: &str, seen: &Observation, replica: Option<&serde_json::Value>, app
     if let Some(since) = since(seen, replica) {
         label(&mut out, "since", &since);
     }
+
     if let Some(fault) = &apps.of_leader {
         label(&mut out, "app", &fault.to_string());
     }
     for ReplicaFault { identity, fault } in &apps.of_others {
         label(&mut out, "app", &format!("{identity}: {fault}"));
     }
+
     if let Some(lease) = seen.lease() {
         let renewed =
             seen.holder().map(|held| format!(", renewed {} ago", seconds(lease.ttl.saturating_sub(held.left))));
@@ -178,10 +187,12 @@ fn text(lock: &str, seen: &Observation, replica: Option<&serde_json::Value>, app
     } else {
         label(&mut out, "quorum", &seen.answering());
     }
+
     if let Some(reason) = replica.and_then(|replica| replica.get("reason")).and_then(serde_json::Value::as_str) {
         let identity = replica.and_then(|replica| replica.get("identity")).and_then(serde_json::Value::as_str);
         label(&mut out, "local", &format!("{}: {reason}", identity.unwrap_or("?")));
     }
+
     if seen.lease().is_some() {
         return out;
     }
@@ -200,7 +211,8 @@ fn text(lock: &str, seen: &Observation, replica: Option<&serde_json::Value>, app
 
 fn line(out: &mut Lines, node: &NodeState) {
     let has_time = matches!(node.vote, Vote::Held | Vote::Granted | Vote::Quarantined);
-    let left = node.left.filter(|_| has_time).map_or_else(|| "-".to_owned(), seconds);
+    let left = if has_time { node.left } else { None };
+    let left = left.map_or_else(|| "-".to_owned(), seconds);
     let latency = node.latency.map_or_else(|| "-".to_owned(), |took| format!("{:.1} ms", took.as_secs_f64() * 1000.0));
     row(out, &node.node, NAME_WIDTH, &format!("{:<12} {left:>10} {latency:>10}", node.vote.as_str()));
     if let Some(owner) = &node.owner {
@@ -257,7 +269,7 @@ fn json(
 }
 
 fn node(seen: &NodeState) -> Node {
-    let left = |vote: Vote| clock::millis(seen.left.filter(|_| seen.vote == vote).unwrap_or(Duration::ZERO));
+    let left = |vote: Vote| if seen.vote == vote { clock::millis(seen.left.unwrap_or(Duration::ZERO)) } else { 0 };
     Node {
         node: seen.node.clone(),
         up: seen.latency.is_some(),

@@ -106,6 +106,7 @@ async fn wait_until(config: WaitConfig, mut pods: Option<Pods>) -> io::Result<Co
     let began = clock::now();
     let deadline = began + timeout;
     let mut reader = LockReader::start(target)?;
+
     // The timeout does not apply to the first poll, so that even the shortest timeout gets a real result.
     let mut seen = PollResult::poll(&mut reader, pods.as_mut(), None).await;
     let mut reported = None;
@@ -116,11 +117,13 @@ async fn wait_until(config: WaitConfig, mut pods: Option<Pods>) -> io::Result<Co
             log::print(format_args!("waiting for a {}: {}", condition_name(what), Reason::new(what, &seen)));
             reported = Some(cause);
         }
+
         reader.pause((clock::now() + period).min(deadline)).await;
         if clock::now() < deadline {
             seen = PollResult::poll(&mut reader, pods.as_mut(), Some(deadline)).await;
         }
     }
+
     let text = match output {
         Output::Text => text(what, timeout, &seen).into(),
         Output::Json => json(lock.as_str(), what, &seen),

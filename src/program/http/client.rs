@@ -84,6 +84,7 @@ pub async fn send(
     client.title_case_headers(true).allow_obsolete_multiline_headers_in_responses(true);
     client.allow_spaces_after_header_name_in_responses(true).max_buf_size(MAX_HEAD_BYTES);
     let (mut sender, connection) = client.handshake(TokioIo::new(connection)).await?;
+
     let exchange = async {
         let (head, body) = sender.send_request(request).await?.into_parts();
         let mut is_body_broken = false;
@@ -96,6 +97,7 @@ pub async fn send(
         };
         Ok(Response { status: head.status, headers: head.headers, body, is_body_broken })
     };
+
     tokio::pin!(exchange);
     tokio::select! {
         response = &mut exchange => response,

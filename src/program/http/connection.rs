@@ -100,7 +100,8 @@ impl Activity {
     }
 
     fn received(&self) {
-        let (mut state, now) = (self.lock(), clock::now());
+        let mut state = self.lock();
+        let now = clock::now();
         state.last_transfer = now;
         match state.phase {
             Phase::Idle => state.phase = Phase::Head { since: now },
@@ -109,7 +110,8 @@ impl Activity {
     }
 
     fn sent(&self, is_accepted: bool) {
-        let (mut state, now) = (self.lock(), clock::now());
+        let mut state = self.lock();
+        let now = clock::now();
         if is_accepted {
             state.last_transfer = now;
             state.blocked = None;

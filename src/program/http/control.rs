@@ -147,6 +147,7 @@ async fn resign(
         Ok(asked) => asked,
         Err(err) => return line(StatusCode::BAD_REQUEST, err),
     };
+
     let identity = &endpoints.reporter.replica().identity;
     if to.as_ref() == Some(identity) {
         return line(StatusCode::BAD_REQUEST, format_args!("`to` names this replica, {identity}"));
@@ -157,12 +158,14 @@ async fn resign(
     {
         return line(StatusCode::CONFLICT, rejection);
     }
+
     let (leadership, now) = endpoints.leadership();
     if leadership.belief(now).is_none() {
         if let (Some(cooldown), None) = (cooldown, &to) {
             let accepted = format!("not leading; not campaigning for {}", format_duration(cooldown));
             return send(&endpoints, Request::Resign { reason: StepDown::Resign, cooldown }, &accepted);
         }
+
         let rejection = format!(
             "not leading, so there is nothing to hand over ({}): ask the leader to resign, or use `redleader drain` to \
              keep this replica from campaigning",
@@ -170,6 +173,7 @@ async fn resign(
         );
         return line(StatusCode::CONFLICT, rejection);
     }
+
     let successor = to.as_ref().map(|to| format!(" for {to}")).unwrap_or_default();
     let then = match cooldown {
         Some(time) => format!("not campaigning for {}", format_duration(time)),
@@ -178,6 +182,7 @@ async fn resign(
             format_duration(LOWEST_PRIORITY_FOR)
         ),
     };
+
     let request = match (cooldown, to) {
         (None, to) => Request::Yield { to },
         (Some(cooldown), None) => Request::Resign { reason: StepDown::Resign, cooldown },

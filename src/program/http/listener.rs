@@ -131,8 +131,10 @@ pub fn bind_control(address: &ControlAddress) -> Result<Listener, BindError> {
             UnixListener::bind(path).map(Socket::Unix)
         }
     };
+
     let (_, max_connections) = connection_limits();
     let mut listener = bound.and_then(|socket| Listener::new(socket, max_connections)).map_err(bind_error)?;
+
     if let ControlAddress::Path(path) = address {
         listener.file = Some(SocketFile::new(path).map_err(bind_error)?);
         // Connections made before this call are safe too, because the server checks each peer's credentials.

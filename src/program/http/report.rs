@@ -144,7 +144,8 @@ impl Report {
     /// Like [`Report::promised`], with the source that a delayed step-down names.
     pub(crate) fn promised_by(source: Source, reporter: &Reporter, watch: &Watch, limit: Duration) -> Self {
         let (leadership, now) = watch.promise(if reporter.has_child { Duration::ZERO } else { limit }, source);
-        let (report, validity) = (Self::of(reporter, &leadership, now), leadership.valid_for(now).min(limit));
+        let report = Self::of(reporter, &leadership, now);
+        let validity = leadership.valid_for(now).min(limit);
         Self {
             reason: watch.reason(&leadership, now),
             valid_for_ms: millis(validity),
@@ -163,12 +164,13 @@ impl Report {
     /// Builds the report for `leadership` at `now`.
     #[must_use]
     pub fn of(reporter: &Reporter, leadership: &Leadership, now: Moment) -> Self {
-        let ours = leadership.belief.as_ref().filter(|_| leadership.is_leading(now));
-        let other = leadership.holder(now).filter(|_| ours.is_none());
+        let ours = if leadership.is_leading(now) { leadership.belief.as_ref() } else { None };
+        let other = if ours.is_none() { leadership.holder(now) } else { None };
         let (holder, holder_kind) = match ours {
             Some(_) => (Some(reporter.replica.identity.to_string()), Some(HolderKind::Redleader)),
             None => describe(other.map(|other| &other.owner)),
         };
+
         Self {
             schema: SCHEMA,
             lock: reporter.replica.lock.to_string(),

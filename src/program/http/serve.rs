@@ -85,6 +85,7 @@ pub(super) async fn serve_within(
     let mut ticks = interval(limits.head / 5);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut shutdown = pin!(shutdown);
+
     loop {
         tokio::select! {
             biased;
@@ -117,6 +118,7 @@ pub(super) async fn serve_within(
             },
         }
     }
+
     drop(socket);
     connections.close_idle();
     // This cannot fail, because `ended` is still alive.
@@ -184,6 +186,7 @@ pub(super) async fn serve_on<S: AsyncRead + AsyncWrite + Unpin>(
     mut ended: watch::Receiver<()>,
 ) {
     let io = TokioIo::new(TrackedSocket { socket, activity: activity.clone() });
+
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |request: Request<Incoming>| {
         let busy = activity.mark_busy();
@@ -200,6 +203,7 @@ pub(super) async fn serve_on<S: AsyncRead + AsyncWrite + Unpin>(
             Ok::<_, Infallible>(response.map(|body| TrackedBody { body, _busy: busy }))
         }
     });
+
     let connection = http1::Builder::new()
         .header_read_timeout(None)
         .max_buf_size(MAX_HEAD_BYTES)

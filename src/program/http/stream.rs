@@ -32,6 +32,7 @@ pub(super) fn answer(endpoints: &Endpoints, validity: Duration, streams: &Arc<Se
             format_args!("{MAX_STREAMS} streams are already open: use /leader instead"),
         );
     };
+
     let feed = match Feed::new(endpoints.watch.clone(), endpoints.reporter.clone(), validity, permit) {
         Ok(feed) => feed,
         Err(error) => return line(StatusCode::SERVICE_UNAVAILABLE, format_args!("cannot start a timer: {error}")),
@@ -40,6 +41,7 @@ pub(super) fn answer(endpoints: &Endpoints, validity: Duration, streams: &Arc<Se
         let text = feed.next().await?;
         Some((Ok::<_, Infallible>(text), feed))
     });
+
     let mut response = respond(StatusCode::OK, "text/event-stream", Body::from_stream(events));
     // Otherwise nginx holds events back until its buffer is full.
     response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));

@@ -20,6 +20,7 @@ pub(super) fn grant(workload: &Workload<'_>, config: &Config, pod: &mut Value, r
     if rules.is_empty() {
         return Vec::new();
     }
+
     if let Some(lease) = &config.target.lease {
         warn_of_own_election(workload, &lease.name, report);
     }
@@ -27,12 +28,14 @@ pub(super) fn grant(workload: &Workload<'_>, config: &Config, pod: &mut Value, r
     let original = named.into_iter().find(|name| !name.is_empty()).unwrap_or("default");
     let declared = workload.all::<ServiceAccount>().find(|account| account.name() == original);
     let declared: Option<ServiceAccount> = declared.and_then(|account| report.check(account, account.fields()));
+
     let mut objects = Vec::new();
     let mut account = original;
     if original == "default" {
         objects.push(replace_default_account(workload, declared.as_ref(), pod, report));
         account = &workload.new_name;
     }
+
     let is_account_known = declared.is_some() || original == "default";
     let from_account = declared.and_then(|it| it.automount_service_account_token).or(is_account_known.then_some(true));
     mount_token(workload, workload.pod.automount_service_account_token.or(from_account), pod, report);
@@ -62,6 +65,7 @@ fn rules(config: &Config) -> Vec<Value> {
         // RBAC cannot limit `create` to a name.
         [rule("coordination.k8s.io", "leases", &["create"]), named]
     };
+
     let mut rules = Vec::new();
     if let Some(publish) = &config.kubernetes {
         let reads_pod = publish.label || publish.condition || publish.service_selector.is_some();
@@ -71,6 +75,7 @@ fn rules(config: &Config) -> Vec<Value> {
             ("patch", publish.label || publish.deletion_cost),
         ];
         let verbs: Vec<&str> = on_pods.into_iter().filter_map(|(verb, is_needed)| is_needed.then_some(verb)).collect();
+
         rules.extend((!verbs.is_empty()).then(|| rule("", "pods", &verbs)));
         rules.extend(publish.condition.then(|| rule("", "pods/status", &["patch"])));
         if let Some(mirror) = &publish.lease {
@@ -80,6 +85,7 @@ fn rules(config: &Config) -> Vec<Value> {
         }
         rules.extend(publish.events.then(|| rule("events.k8s.io", "events", &["create"])));
     }
+
     rules.extend(config.target.lease.iter().flat_map(|lease| on_lease(&lease.name, &["get", "watch", "update"])));
     rules
 }
@@ -120,6 +126,7 @@ fn replace_default_account(
             report.reject(object, format!("{problem}: {remedy}"));
         }
     }
+
     let name = &workload.new_name;
     report.warn(format!(
         "the pods use the service account {name}, so the cloud identity, the pull secrets and RBAC permissions of \
@@ -127,6 +134,7 @@ fn replace_default_account(
     ));
     remove(pod, "serviceAccount");
     pod["serviceAccountName"] = name.as_str().into();
+
     let mut account = workload.new_object::<ServiceAccount>();
     if let Some(is_mounted) = declared.and_then(|declared| declared.automount_service_account_token) {
         account["automountServiceAccountToken"] = is_mounted.into();
@@ -144,12 +152,14 @@ fn mount_token(workload: &Workload<'_>, is_automounted: Option<bool>, pod: &mut 
     if is_automounted == Some(true) || mounts.iter().any(|it| it.mount_path.trim_end_matches('/') == TOKEN_PATH) {
         return;
     }
+
     if is_automounted == Some(false) {
         report.warn_of_danger(
             "the app's container gets a service account token for the wrapper, although automountServiceAccountToken \
              is false",
         );
     }
+
     // The API server extends a token of exactly 3607 s to a year. An app that had such a token may never reload it.
     let seconds = if is_automounted.is_none() { 3607 } else { 3600 };
     let namespace = json!({"path": "namespace", "fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}});
@@ -158,6 +168,7 @@ fn mount_token(workload: &Workload<'_>, is_automounted: Option<bool>, pod: &mut 
         {"configMap": {"name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
         {"downwardAPI": {"items": [namespace]}},
     ]);
+
     push(&mut pod["volumes"], json!({"name": TOKEN_VOLUME, "projected": {"defaultMode": 0o444, "sources": sources}}));
     let mount = json!({"name": TOKEN_VOLUME, "mountPath": TOKEN_PATH, "readOnly": true});
     push(&mut pod["containers"][workload.app_position]["volumeMounts"], mount);

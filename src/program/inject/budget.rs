@@ -31,6 +31,7 @@ pub(super) fn adapt(
 ) -> Budgets {
     let mut budgets = workload.specs::<PodDisruptionBudget, PodDisruptionBudgetSpec>(report);
     budgets.retain(|budget| selects(budget.spec.selector.as_ref(), &workload.new_labels));
+
     let replicas = i64::from(replicas);
     for Typed { object, spec } in &budgets {
         let title = object.title();
@@ -40,6 +41,7 @@ pub(super) fn adapt(
             }
             continue;
         }
+
         // A replacement stays Pending until all replicas have left their Kubernetes node, so all must be evictable.
         if allowed_evictions(spec, replicas) >= replicas {
             continue;
@@ -54,6 +56,7 @@ pub(super) fn adapt(
             ));
         }
     }
+
     if !budgets.is_empty() {
         let strict = budgets.iter().find(|budget| allowed_evictions(&budget.spec, replicas) < replicas);
         return Budgets { added: None, needs_other_node: strict.map(|budget| budget.object.name().to_owned()) };

@@ -18,12 +18,14 @@ pub(super) fn arguments(workload: &Workload<'_>, given: &[String], report: &mut 
     let app = workload.app();
     let name = &app.name;
     let own = items(&app.command);
+
     let mut words: Vec<String> = given.iter().map(|word| escape(word)).collect();
     if words.is_empty() {
         words = own.to_vec();
     } else if !own.is_empty() && own != words {
         report.warn(format!("the command after `--` replaces the command of the container {name}"));
     }
+
     if words.is_empty() {
         let wanted = if items(&app.args).is_empty() { "Entrypoint and Cmd" } else { "Entrypoint" };
         let format = "{{json .Config.Entrypoint}} {{json .Config.Cmd}} {{.Config.StopSignal}}";
@@ -36,6 +38,7 @@ pub(super) fn arguments(workload: &Workload<'_>, given: &[String], report: &mut 
         let problem = "starts /init, which is s6-overlay and works only as process 1";
         report.reject(object, format!("the container {name} {problem}: put the app's own command after `--`"));
     }
+
     words.extend_from_slice(items(&app.args));
     words
 }
@@ -48,6 +51,7 @@ pub(super) fn stop_settings(workload: &Workload<'_>, report: &mut Report) -> Vec
         ("REDLEADER_STOP_TARGET", "program".to_owned()),
         ("REDLEADER_STOP_TIMEOUT", format!("{}s", grace_period.max(MIN_GRACE_PERIOD))),
     ];
+
     let Some(lifecycle) = &app.lifecycle else { return settings };
     let about = |hook| format!("the container {} has a lifecycle.{hook} hook, which would run on standbys", app.name);
     settings.extend(lifecycle.stop_signal.clone().map(|signal| ("REDLEADER_STOP_SIGNAL", signal)));
@@ -57,6 +61,7 @@ pub(super) fn stop_settings(workload: &Workload<'_>, report: &mut Report) -> Vec
         let remedy = "remove it, and let the app or a script around it handle the stop signal";
         report.reject(workload.object, format!("{}: {remedy}", about("preStop")));
     }
+
     if lifecycle.post_start.is_some() {
         let remedy = "remove it, and do its work in the app's command or in --env REDLEADER_ON_ELECTED";
         report.reject(workload.object, format!("{}: {remedy}", about("postStart")));

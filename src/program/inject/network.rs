@@ -67,10 +67,12 @@ pub(super) fn own_policy(
         push(&mut spec["ingress"], json!({"from": prometheus, "ports": [tcp(ports.listen)]}));
         report.mention(format!("Prometheus pods in any namespace may read redleader's port {}", ports.listen));
     }
+
     if !on_egress.is_empty() && ports.has_proxy() {
         push(&mut spec["policyTypes"], "Egress".into());
         push(&mut spec["egress"], json!({"to": replicas, "ports": [tcp(ports.peer)]}));
     }
+
     if spec == json!({}) {
         return None;
     }
@@ -98,6 +100,7 @@ pub(super) fn peer_service(workload: &Workload<'_>, ports: &Ports<'_>, report: &
     if !ports.has_proxy() {
         return None;
     }
+
     let name = &workload.new_name;
     if name.contains('.') || !name.starts_with(|ch: char| ch.is_ascii_lowercase()) {
         report.warn(format!(
@@ -106,6 +109,7 @@ pub(super) fn peer_service(workload: &Workload<'_>, ports: &Ports<'_>, report: &
         ));
         return None;
     }
+
     let port = ports.peer;
     let entry =
         json!({"name": "redleader-peer", "port": port, "targetPort": port, "protocol": "TCP", "appProtocol": "tcp"});

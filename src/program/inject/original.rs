@@ -78,6 +78,7 @@ pub(super) fn find_workload<'a>(input: &'a [Object<'a>], wanted: Option<&str>) -
         wanted.is_none_or(|wanted| wanted == object.name() || wanted.eq_ignore_ascii_case(&full_name(object)))
     };
     let chosen: Vec<_> = candidates.iter().copied().filter(|object| is_wanted(object)).collect();
+
     let names = list(candidates.iter().map(|object| full_name(object)));
     Err(match chosen[..] {
         [only] => return Ok(only),

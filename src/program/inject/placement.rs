@@ -27,6 +27,7 @@ pub(super) fn place(workload: &Workload<'_>, kind: WorkloadKind, reach: &Reach, 
     check_own_anti_affinity(workload, kind, reach, report);
     select_linux(workload, pod, report);
     push(&mut pod["affinity"]["podAntiAffinity"][REQUIRED], apart_from_original(workload));
+
     let term = |key: &str| json!({"labelSelector": workload.new_pods(), "topologyKey": key});
     let spreads = items(&workload.pod.topology_spread_constraints);
     if *reach != Reach::AnyNode {
@@ -38,8 +39,10 @@ pub(super) fn place(workload: &Workload<'_>, kind: WorkloadKind, reach: &Reach, 
         push(&mut pod["affinity"]["podAffinity"][REQUIRED], term(HOST));
         return;
     }
+
     let across_zones = json!({"weight": 100, "podAffinityTerm": term("topology.kubernetes.io/zone")});
     push(&mut pod["affinity"]["podAntiAffinity"][PREFERRED], across_zones);
+
     // The API server rejects a second constraint for the same key.
     if spreads.iter().all(|spread| spread.topology_key != HOST) {
         let mut across_hosts = term(HOST);

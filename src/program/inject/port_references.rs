@@ -40,6 +40,7 @@ pub(super) fn redirect_scrapes(
         }
         Some(Value::from(proxied?.proxy_port.to_string()))
     };
+
     if let Some(port) = new_port(&workload.pod_metadata, "the pods") {
         pod_metadata["annotations"][SCRAPE_PORT] = port;
     }
@@ -48,6 +49,7 @@ pub(super) fn redirect_scrapes(
             changed(changes, service)["metadata"]["annotations"][SCRAPE_PORT] = port;
         }
     }
+
     if is_scraped {
         report.warn("Prometheus scrapes every replica, so it gets the app's metrics once for each: scrape the Service");
     }
@@ -64,6 +66,7 @@ pub(super) fn warn_of_others(workload: &Workload<'_>, ports: &Ports<'_>, report:
             references.push((format!("the annotation {key} of {owner}"), numbers(words).collect()));
         }
     }
+
     // A policy in another namespace can apply too, such as that of a client or of a whole service mesh.
     for object in workload.input.iter().filter(|object| !object.is_hook()) {
         if object.is::<NetworkPolicy>() {
@@ -72,6 +75,7 @@ pub(super) fn warn_of_others(workload: &Workload<'_>, ports: &Ports<'_>, report:
             references.push((object.title(), numbers_in(object)));
         }
     }
+
     for (reference, numbers) in references {
         let named: Vec<&Proxied> = ports.proxied.iter().filter(|port| numbers.contains(&port.number)).collect();
         if !named.is_empty() {
@@ -129,17 +133,20 @@ fn blocked_by_egress(
             return BTreeSet::new();
         }
     };
+
     // The app's own egress leads elsewhere. A policy for all pods also covers its clients.
     let is_for_all_pods = spec.pod_selector.as_ref().is_none_or(|it| selects(Some(it), &Labels::new()));
     if is_in_namespace && applies(&spec, workload) && !is_for_all_pods {
         return BTreeSet::new();
     }
+
     let mut blocked = BTreeSet::new();
     for rule in items(&spec.egress) {
         let peers = items(&rule.to);
         let is_by_label = selects_new_pods(peers, workload);
         let is_adapted = is_in_namespace && is_by_label;
         let may_include_pods = is_by_label || peers.is_empty() || peers.iter().any(|peer| peer.pod_selector.is_none());
+
         if may_include_pods && !is_adapted {
             let admitted = RulePorts(items(&rule.ports));
             let is_blocked =

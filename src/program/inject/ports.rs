@@ -80,8 +80,10 @@ impl<'a> Ports<'a> {
             }
             port
         };
+
         let peer = take(PEER_PORT, &numbers, report)?;
         let listen = listen.or_else(|| take(LISTEN_PORT, &numbers, report))?;
+
         let mut proxied = Vec::new();
         for number in numbers {
             let given = protocols.iter().rfind(|(_, given)| *given == number);
@@ -90,10 +92,12 @@ impl<'a> Ports<'a> {
             let proxy_port = take(FIRST_PROXY_PORT, &[number], report)?;
             report
                 .note(format!("port {number} has the proxy port {proxy_port}, and is {} {reason}", protocol.as_str()));
+
             let declared = all_containers(&workload.pod).find_map(|it| declaration(it, number)?.name.clone());
             let name = declared.filter(|name| !name.is_empty()).unwrap_or_else(|| format!("proxy-{number}"));
             proxied.push(Proxied { number, proxy_port, protocol, name });
         }
+
         if proxied.is_empty() {
             report.note("no Service in the input leads to the pods, so they get the wrapper without the proxy");
         }
@@ -124,17 +128,21 @@ impl<'a> Ports<'a> {
             if target(entry) == IntOrString::String(proxied.name.clone()) {
                 continue;
             }
+
             let selector = service.spec.selector.as_ref();
             let is_selected =
                 |it: &&OtherWorkload<'_>| it.object.group == "apps" && service_selects(selector, &it.labels);
             let other = also_selected.entry(selector).or_insert_with(|| others.iter().find(is_selected));
             // A Service with several ports gets one error.
-            if let Some(other) = other.filter(|_| !changes.contains_key(&service.object.position)) {
+            if let Some(other) = *other
+                && !changes.contains_key(&service.object.position)
+            {
                 let title = other.object.title();
                 let problem = format!("spec.selector also matches the pods of {title}, which have no proxy");
                 let remedy = "narrow it, or name the port in both pods and use that name as the targetPort";
                 report.reject(service.object, format!("{problem}: {remedy}"));
             }
+
             changed(changes, service.object)["spec"]["ports"][position]["targetPort"] = proxied.name.as_str().into();
         }
     }
@@ -147,18 +155,21 @@ impl<'a> Ports<'a> {
                 self.give_up_names(container, &mut pod[field][at]);
             }
         }
+
         let own = [("redleader", self.listen), ("redleader-peer", self.peer)];
         let own = own.into_iter().take(1 + usize::from(self.has_proxy()));
         let proxy_ports = self.proxied.iter().map(|proxied| (proxied.name.as_str(), proxied.proxy_port));
         let declared: Vec<&ContainerPort> = all_containers(&workload.pod).flat_map(|it| items(&it.ports)).collect();
         let mut names: BTreeSet<&str> =
             declared.iter().filter(|port| self.moved(port).is_none()).map(|port| text(&port.name)).collect();
+
         for (name, number) in own.chain(proxy_ports) {
             let has_number = |port: &&ContainerPort| port.container_port == i32::from(number) && is_tcp(&port.protocol);
             if !names.insert(name) || declared.iter().any(has_number) {
                 let problem = format!("redleader needs the port {number} and the port name {name}");
                 report.reject(workload.object, format!("{problem}: change the container port that has one of them"));
             }
+
             let port = json!({"name": name, "containerPort": number, "protocol": "TCP"});
             push(&mut pod["containers"][workload.app_position]["ports"], port);
         }

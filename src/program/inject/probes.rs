@@ -25,7 +25,9 @@ impl<'a> Probes<'a> {
     fn of(app: &'a Container, ports: &Ports<'_>, report: &mut Report) -> Self {
         let mut readiness = app.readiness_probe.as_ref();
         // Such an app may need a request to become ready, which the proxy would hold until then.
-        if let Some(service) = ports.service_for_unready_pods().filter(|_| readiness.is_some()) {
+        if let Some(service) = ports.service_for_unready_pods()
+            && readiness.is_some()
+        {
             report.warn(format!(
                 "{} has publishNotReadyAddresses, so no request to any Service waits for the readinessProbe",
                 service.title()
@@ -68,7 +70,8 @@ pub(super) fn checks_of_older_image(
     report: &mut Report,
 ) -> Vec<(&'static str, String)> {
     let Probes { startup, readiness, liveness } = Probes::of(workload.app(), ports, report);
-    let from_readiness = readiness.filter(|_| ports.has_proxy()).map(|probe| with_longer_start(probe, liveness));
+    let from_readiness =
+        if ports.has_proxy() { readiness.map(|probe| with_longer_start(probe, liveness)) } else { None };
     if from_readiness.is_some() && startup.is_none() {
         report.mention("the readinessProbe is the startup check, and a later failure has no effect");
     } else if readiness.is_some() {
@@ -100,9 +103,10 @@ fn start_budget(probe: &Probe) -> i64 {
 fn resolved(probe: &Probe, app: &Container, has_proxy: bool) -> Probe {
     let mut probe = probe.clone();
     // The wrapper treats both handlers alike, and only tcpSocket has a host.
-    if let Some(grpc) = probe.grpc.take_if(|_| !has_proxy) {
+    if !has_proxy && let Some(grpc) = probe.grpc.take() {
         probe.tcp_socket = Some(TCPSocketAction { host: None, port: IntOrString::Int(grpc.port) });
     }
+
     let http = probe.http_get.as_mut().map(|action| (&mut action.host, &mut action.port));
     let tcp = probe.tcp_socket.as_mut().map(|action| (&mut action.host, &mut action.port));
     for (host, port) in http.into_iter().chain(tcp) {
@@ -114,6 +118,7 @@ fn resolved(probe: &Probe, app: &Container, has_proxy: bool) -> Probe {
             *host = Some(format!("$({HOST_VARIABLE})"));
         }
     }
+
     // In a probe, an environment variable with `valueFrom` is empty.
     let value_of = |name: &str| items(&app.env).iter().rfind(|it| it.name == name).map(|it| text(&it.value));
     for word in probe.exec.iter_mut().flat_map(|exec| exec.command.iter_mut().flatten()) {

@@ -86,7 +86,9 @@ impl ProtocolHints {
             hints.read_service_port(exposure);
             by_service.entry(exposure.service.object.name()).or_default().push(exposure);
         }
+
         all_containers(&workload.pod).for_each(|container| hints.read_container(container));
+
         for route in workload.in_namespace().filter(|object| !object.is_hook()) {
             // A route is only a hint, so one that cannot be read is no reason to reject the input.
             let backends = backends(route).unwrap_or_else(|problem| {

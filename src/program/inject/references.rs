@@ -12,7 +12,9 @@ pub(super) fn escape(text: &str) -> String {
 pub(super) fn expand<'a>(text: &str, value_of: impl Fn(&str) -> Option<&'a str>) -> String {
     let mut expanded = String::new();
     let mut rest = text;
-    while let Some((before, after)) = rest.split_once('$').filter(|_| expanded.len() < MAX_EXPANDED) {
+    while let Some((before, after)) = rest.split_once('$')
+        && expanded.len() < MAX_EXPANDED
+    {
         expanded.push_str(before);
         if let Some((name, after)) = after.strip_prefix('(').and_then(|after| after.split_once(')')) {
             match value_of(name) {
@@ -32,7 +34,9 @@ pub(super) fn expand<'a>(text: &str, value_of: impl Fn(&str) -> Option<&'a str>)
 pub(super) fn expand_as_shell<'a>(text: &str, value_of: impl Fn(&str) -> Option<&'a str>) -> String {
     let mut expanded = String::new();
     let mut rest = text;
-    while let Some((before, after)) = rest.split_once('$').filter(|_| expanded.len() < MAX_EXPANDED) {
+    while let Some((before, after)) = rest.split_once('$')
+        && expanded.len() < MAX_EXPANDED
+    {
         expanded.push_str(before);
         let reference = after.strip_prefix('{').unwrap_or(after);
         let after_name = reference.trim_start_matches(|ch: char| ch.is_ascii_alphanumeric() || ch == '_');

@@ -44,6 +44,7 @@ pub(super) fn describe(workload: &Workload<'_>, kind: WorkloadKind, replicas: u3
     for device in devices(pod).into_iter().filter(|device| total(device) > 0.0) {
         warn_of_devices(total(device), device);
     }
+
     let claims = items(&pod.resource_claims);
     for claim in claims.iter().filter(|claim| claim.resource_claim_name.is_none()) {
         warn_of_devices(f64::from(pods), &format!("the device in the resourceClaims entry {}", claim.name));
@@ -63,6 +64,7 @@ pub(super) fn check_memory_limit(workload: &Workload<'_>, config: &Config, repor
     let limit = limit_of(&workload.app().resources).or_else(|| limit_of(&workload.pod.resources));
     let Some(limit) = limit.filter(|limit| *limit > 0.0) else { return };
     let Some(proxy) = &config.proxy else { return };
+
     let has_http = proxy.ports.iter().any(|port| port.protocol == Protocol::Http);
     let connection = if has_http { HTTP_CONNECTION } else { TCP_CONNECTION };
     let needed = connection * proxy.max_connections as f64;

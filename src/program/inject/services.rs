@@ -51,9 +51,11 @@ pub(super) fn exposures<'a>(
             let problem = format!("spec.selector has {POD_NAME_LABEL} with a name that no replica has");
             report.reject(object, format!("{problem}: select the labels of the pod template"));
         }
+
         if !service_selects(spec.selector.as_ref(), &workload.new_labels) {
             continue;
         }
+
         for (position, entry) in items(&spec.ports).iter().enumerate() {
             if !is_tcp(&entry.protocol) {
                 let problem = format!("spec.ports has the {} port {}", text(&entry.protocol), entry.port);
@@ -69,6 +71,7 @@ pub(super) fn exposures<'a>(
             }
         }
     }
+
     check_headless(&exposures, report);
     exposures
 }
@@ -101,6 +104,7 @@ fn check_headless(exposures: &[Exposure<'_>], report: &mut Report) {
         let service = ports[0].service.object;
         let (closed, bypassed): (Vec<u16>, Vec<u16>) =
             ports.iter().map(|it| it.number).partition(|number| reachable.contains(number));
+
         if !bypassed.is_empty() {
             let problem =
                 format!("spec.clusterIP is None, so clients of {} would bypass the proxy", named("port", &bypassed));

@@ -46,10 +46,12 @@ pub(super) fn complete(
     report: &mut Report,
 ) -> Option<Config> {
     check_given(workload, environment, report);
+
     // Unlike POD_NAME and its siblings, these names cannot conflict with the app's, and the app never sees them.
     for (variable, path) in [("NAME", "metadata.name"), ("NAMESPACE", "metadata.namespace"), ("UID", "metadata.uid")] {
         environment.set_default_from_pod(&format!("REDLEADER_POD_{variable}"), path);
     }
+
     if has_redis_nodes(environment) {
         // This is the chart's form. Workloads with the same name in several namespaces may share the Redis nodes.
         environment.set_default(LOCK, &format!("redleader:$(REDLEADER_POD_NAMESPACE)/{}", workload.object.name()));
@@ -57,16 +59,19 @@ pub(super) fn complete(
         let lease = environment.literal(LOCK).unwrap_or(workload.object.name()).to_owned();
         environment.set_default(LEASE, &lease);
     }
+
     environment.set_default(LISTEN, &format!(":{}", ports.listen));
     if !environment.has(ON_EXIT) {
         environment.set_default("REDLEADER_EXIT_ON_FAILURE", "on");
     }
     // An older image ignores the setting above, and would otherwise exit without a handover.
     environment.set_default(ON_EXIT, "release");
+
     for (variable, value) in stop_settings(workload, report) {
         environment.set_default(variable, &value);
     }
     add_proxy(ports, environment);
+
     if inject.has_older_image() {
         // It gets no drain timeout, because it would cut the requests that are still open by then.
         report.warn(format!(

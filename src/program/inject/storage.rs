@@ -39,6 +39,7 @@ pub(super) fn share(
     let mut claims = Vec::new();
     let mut on_one_node = Vec::new();
     let mut per_pod = Vec::new();
+
     for volume in volumes {
         let name = volume.name;
         match volume.source {
@@ -59,6 +60,7 @@ pub(super) fn share(
             Source::HostPath | Source::Nfs | Source::Provided | Source::Other => {}
         }
     }
+
     for claim in claims.iter().filter(|claim| needs_one_node(workload, claim, access_mode, report)) {
         on_one_node.push(format!("the ReadWriteOnce claim {}", claim.name));
     }
@@ -68,11 +70,13 @@ pub(super) fn share(
     if !per_pod.is_empty() {
         describe_own_volumes(workload, volumes, &per_pod, report);
     }
+
     // Otherwise, the kubelet changes the owner and mode of the leader's files whenever a standby starts.
     if workload.pod.security_context.as_ref().is_none_or(|context| context.fs_group_change_policy.is_none()) {
         pod["securityContext"]["fsGroupChangePolicy"] = "OnRootMismatch".into();
     }
     check_retention(workload, report);
+
     if on_one_node.is_empty() { Reach::AnyNode } else { Reach::OneNode(list(on_one_node)) }
 }
 

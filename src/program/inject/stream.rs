@@ -38,6 +38,7 @@ impl<'a> Stream<'a> {
             }
             return Ok(stream);
         }
+
         let mut copies = CopyBudget::default();
         let mut first_line = 1;
         for source in split(input) {
@@ -66,7 +67,7 @@ impl<'a> Stream<'a> {
         let mut out = String::new();
         for Document { source, objects, quotes } in &self.documents {
             let is_changed = changes.range(objects.clone()).next().is_some();
-            if let Some(source) = source.filter(|_| !is_changed) {
+            if !is_changed && let Some(source) = *source {
                 // kubectl tries to read a stream that begins with a brace as JSON.
                 if out.is_empty() && source.trim_start().starts_with('{') {
                     out.push_str("---\n");
@@ -74,9 +75,10 @@ impl<'a> Stream<'a> {
                 out.push_str(source);
                 continue;
             }
+
             let replaced = |at| changes.get(&at).map_or(&self.objects[at..=at], Vec::as_slice);
             for (at, object) in objects.clone().flat_map(replaced).enumerate() {
-                out.push_str(source.filter(|_| at == 0).map_or("---\n", heading));
+                out.push_str(if at == 0 { source.map_or("---\n", heading) } else { "---\n" });
                 out.push_str(&yaml::write(&without_resource_version(object), quotes, non_text));
             }
         }
@@ -144,12 +146,14 @@ fn flatten(mut value: Value, objects: &mut Vec<Value>) -> Result<(), &'static st
     if !value.is_object() {
         return Err("is not a Kubernetes object: pass only manifests, without notes or other output");
     }
+
     let (_, kind) = type_of(&value);
     let item_kind = kind.strip_suffix("List").map(str::to_owned);
     let (Some(item_kind), Some(Value::Array(items))) = (item_kind, value.get_mut("items")) else {
         objects.push(value);
         return Ok(());
     };
+
     for mut item in std::mem::take(items) {
         // The API server leaves out the type of the items of a typed list, such as a DeploymentList.
         if item.is_object() && item["kind"].is_null() {

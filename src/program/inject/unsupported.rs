@@ -61,12 +61,14 @@ fn controller(workload: &Workload<'_>, report: &mut Report) {
     if matches!(spec, Spec::Deployment(spec) if spec.paused == Some(true)) {
         report.reject(object, "spec.paused would keep the new pods from starting: remove it");
     }
+
     let labels = workload.pod_metadata.labels.clone().unwrap_or_default();
     // An absent selector is read as an empty one, and the API server rejects both.
     let selector = Some(spec.selector()).filter(|it| it.match_labels.is_some() || it.match_expressions.is_some());
     if !selects(selector, &labels) {
         report.reject(object, "spec.selector does not match spec.template.metadata.labels: correct either");
     }
+
     if items(&object.metadata.owner_references).iter().any(|owner| owner.controller == Some(true)) {
         let remedy = "use redleader only on manifests that you apply yourself";
         report.reject(object, format!("metadata.ownerReferences has a controller, which would undo this: {remedy}"));

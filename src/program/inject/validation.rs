@@ -45,6 +45,7 @@ pub(super) fn validate(workload: &Workload<'_>, environment: &Environment, repor
         };
         values.entry(variable).or_insert(value);
     }
+
     let args = report.check(workload.object, cli::wrapper_args(&values))?;
     let checked = Config::from_args(&args).map_err(|invalid| {
         for error in invalid.errors() {
@@ -82,6 +83,7 @@ pub(super) fn check_result(workload: &Workload<'_>, config: &Config, report: &mu
     if config.control.is_none() && is_reachable {
         report.reject(object, "REDLEADER_CONTROL is off, but the preStop hook needs it: remove it");
     }
+
     let mut lock = "on Redis nodes".to_owned();
     if let Some(lease) = &config.target.lease {
         if lease.namespace != SOME_NAME && lease.namespace != text(&object.metadata.namespace) {
@@ -95,6 +97,7 @@ pub(super) fn check_result(workload: &Workload<'_>, config: &Config, report: &mu
         }
         lock = format!("the Lease {}", lease.name);
     }
+
     let app = &config.watched_app;
     // Only these checks stop an app that has not started.
     let start = if app.startup_check.is_some() || app.liveness_check.is_some() {

@@ -76,6 +76,7 @@ fn source<'a>(volume: &'a v1::Volume, raw: &Value) -> Source<'a> {
         || volume.downward_api.is_some()
         || volume.projected.is_some()
         || volume.image.is_some();
+
     if let Some(claim) = &volume.persistent_volume_claim {
         Source::Claim(&claim.claim_name)
     } else if volume.host_path.is_some() {

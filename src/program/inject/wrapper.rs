@@ -41,15 +41,18 @@ impl Wrapper<'_> {
         app["args"] = self.arguments.into();
         app["env"] = self.env.into();
         push(&mut app["volumeMounts"], json!({"name": VOLUME, "mountPath": DIRECTORY, "readOnly": true}));
+
         app["startupProbe"] = probe("/livez", 1, 1, 60);
         app["livenessProbe"] = probe("/livez", 5, 2, 3);
         remove(app, "readinessProbe");
+
         let mut drain = vec![BINARY, "drain"];
         if has_proxy {
             app["readinessProbe"] = probe("/routez", 1, 1, 1);
             drain.push("--handover");
         }
         app["lifecycle"] = json!({"preStop": {"exec": {"command": drain}}});
+
         // The app may change its user, and the wrapper must still be able to kill it.
         let capabilities = workload.app().security_context.as_ref().and_then(|it| it.capabilities.as_ref());
         if let Some(capabilities) =
@@ -107,6 +110,7 @@ fn installer(workload: &Workload<'_>, image: &str) -> Value {
             "seccompProfile": {"type": "RuntimeDefault"},
         },
     });
+
     let context = workload.pod.security_context.clone().unwrap_or_default();
     if context.run_as_user != Some(0) {
         installer["securityContext"]["runAsNonRoot"] = true.into();
@@ -114,6 +118,7 @@ fn installer(workload: &Workload<'_>, image: &str) -> Value {
         // The pod's other containers override one of the two settings.
         installer["securityContext"]["runAsNonRoot"] = false.into();
     }
+
     // The app's CPU and memory pass every LimitRange and quota that the app passes, and keep its QoS class. An init
     // container runs before the app, so they add nothing to the pod's request.
     let resources = workload.app().resources.clone().unwrap_or_default();

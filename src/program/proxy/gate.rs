@@ -120,8 +120,11 @@ impl Gate {
     /// Returns the token of the leadership that admits requests now. This reads the clock, so a hung election closes
     /// the gate.
     pub(super) fn admitting(&self) -> Result<Token, GateError> {
-        let leading = self.watch.leading().filter(|_| self.group.phase() == Phase::Open);
-        let token = leading.ok_or(GateError::NotLeading)?.token;
+        let token = self.watch.leading().ok_or(GateError::NotLeading)?.token;
+        if self.group.phase() != Phase::Open {
+            return Err(GateError::NotLeading);
+        }
+
         check_opened(&self.switch, token)?;
         // Without a check, the connection to the app shows sooner than the monitor whether it has started.
         if self.switch.startup == Startup::Check {
@@ -156,12 +159,14 @@ impl Gate {
         let socket = if app.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_recv_buffer_size(RECEIVE_BYTES)?;
         socket::configure(&socket)?;
+
         let began = clock::now();
         let connected = tokio::select! {
             biased;
             () = self.group.reached(Phase::Overdue) => return Err(GateError::NotLeading),
             connected = timeout(self.connect_limit.at(began), socket.connect(app)) => connected,
         };
+
         match connected {
             Ok(Ok(stream)) => {
                 let is_local = app.ip().is_loopback() || stream.local_addr()?.ip() == app.ip();
@@ -179,6 +184,7 @@ impl Gate {
                         "the app is starting, and has not opened its port (requests wait for --app-grace): {err}"
                     )));
                 }
+
                 // An app that closes a port may be about to exit, and its successor can serve the request.
                 let was_open = self.accepted_in.borrow().get(&app) == Some(&admission.token);
                 if !was_open && self.switch.is_started_up() {
@@ -240,6 +246,7 @@ impl Gate {
             () = self.until(timer, token, |belief| Some(belief.deadline.min(overdue_at))) => {}
             () = command_gone() => {}
         }
+
         if follows_command && self.group.members() > 0 {
             self.group.enter(Phase::Overdue);
             self.switch.is_drained.send_replace(true);
@@ -249,6 +256,7 @@ impl Gate {
                 () = command_gone() => {}
             }
         }
+
         self.group.enter(Phase::Cut);
         self.group.emptied().await;
 

@@ -334,7 +334,8 @@ async fn greet(
     greeting: impl FnOnce(Replica) -> Greeting,
 ) -> Result<PeerConnection, PeerError> {
     let leader = peer.owner.identity().and_then(|identity| Replica::parse(lock, identity).ok());
-    let (Some(leader), Some(address)) = (leader, peer.owner.address()) else { return Err(PeerError::NoProxy) };
+    let leader = leader.ok_or(PeerError::NoProxy)?;
+    let address = peer.owner.address().ok_or(PeerError::NoProxy)?;
     let expected = peer.token.ok_or(PeerError::NoToken)?;
     let greeting = greeting(leader);
     let greeted = async {

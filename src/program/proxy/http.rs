@@ -87,6 +87,7 @@ async fn serve(session: Session<'_>, limits: HeadLimits) {
     let Session { router, client, port, .. } = session;
     let inbox = Inbox::default();
     let service = service_fn(|request| inbox.put(request));
+
     let mut builder = Builder::new();
     builder.max_buf_size(limits.bytes).max_header_size(limits.bytes);
     if let Some(headers) = limits.custom_headers() {
@@ -95,6 +96,7 @@ async fn serve(session: Session<'_>, limits: HeadLimits) {
     builder.preserve_header_case(true).title_case_headers(true).auto_date_header(false);
     // The session watches for timeouts, and for the client's FIN.
     builder.header_read_timeout(None).half_close(true);
+
     let mut connection = builder.serve_connection(client.io(), service);
     let mut session = pin!(session.run(&inbox));
 
@@ -119,11 +121,13 @@ async fn serve(session: Session<'_>, limits: HeadLimits) {
         Ok(served) => served,
         Err(cut) => return router.log.error(Event::StreamClosed, port.app, &cut, Some(client.socket.address)),
     };
+
     if let Err(err) = served {
         report(err, router, port, &client.socket, limits);
     }
     inbox.close();
     let from_client = connection.into_parts().read_buf;
+
     let ending = match early_ending {
         Some(ending) => ending,
         None => session.await,

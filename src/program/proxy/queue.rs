@@ -147,6 +147,7 @@ impl Queue {
         // The time of a handover does not count against the limit.
         let mut counted_from = since;
         let mut was_handing_over = false;
+
         loop {
             let Failure { cause, hold_reason, .. } = *failures.borrow_and_update();
             if std::mem::replace(&mut was_handing_over, hold_reason == HoldReason::HandingOver) {
@@ -155,6 +156,7 @@ impl Queue {
             if hold_reason == HoldReason::AppStarting {
                 limit = limits.handover + limits.start;
             }
+
             let longest = since + limit.max(HANDOVER_LIMIT);
             let end = match hold_reason {
                 HoldReason::NoSuccessor => return,
@@ -165,6 +167,7 @@ impl Queue {
                     longest.min(counted_from + limit)
                 }
             };
+
             let left = end.since(clock::now());
             if left.is_zero() {
                 return;

@@ -102,6 +102,7 @@ impl Router {
     pub(super) fn new(context: Context, status: Status) -> Self {
         let outgoing = Arc::new(Semaphore::new(context.max_outgoing));
         let log = Log::default();
+
         Self {
             gate: Gate::new(Arc::clone(&status.gate), context.watch.clone(), Arc::clone(&outgoing)),
             lost_streams: LostStreams::new(context.replica.lock.clone(), log.clone(), context.metrics.clone()),

@@ -60,6 +60,7 @@ impl Listener {
         // A shutdown also waits for the connections that a proxy port has queued. The peer port stays open until the
         // exit, because standbys hold their requests for as long as it answers that this replica is handing over.
         let member = (self.purpose != Purpose::Peer).then(|| router.accepted.join());
+
         Ok(async move {
             loop {
                 let accepted = tokio::select! {
@@ -77,6 +78,7 @@ impl Listener {
                     }
                 }
             }
+
             for accepted in close(listener) {
                 match accepted {
                     Ok((stream, from)) => start(&router, self.purpose, address, stream, from).await,
@@ -94,6 +96,7 @@ fn close(listener: TcpListener) -> Vec<io::Result<(TcpStream, SocketAddr)>> {
         Ok(listener) => listener,
         Err(err) => return vec![Err(err)],
     };
+
     let mut queued = Vec::new();
     loop {
         match listener.accept() {
@@ -108,6 +111,7 @@ fn close(listener: TcpListener) -> Vec<io::Result<(TcpStream, SocketAddr)>> {
         }
     }
     drop(listener);
+
     let register = |(stream, from): (std::net::TcpStream, SocketAddr)| {
         stream.set_nonblocking(true)?;
         Ok((TcpStream::from_std(stream)?, from))
@@ -124,11 +128,13 @@ async fn start(router: &Rc<Router>, purpose: Purpose, address: SocketAddr, strea
         Ok(slot) => slot,
         Err(err) => return router.log.error(Event::AcceptFailed, address, &err, None),
     };
+
     // A dual-stack listener reports an IPv4 client by a mapped address.
     let from = SocketAddr::new(from.ip().to_canonical(), from.port());
     let client = Rc::new(Socket::new(stream, from, slot, None));
     let member = router.accepted.join();
     let router = Rc::clone(router);
+
     spawn_local(async move {
         router.context.metrics.connections.inc();
         // Each path is boxed, so that a connection needs only the memory of its own.
@@ -169,6 +175,7 @@ async fn serve_peer(router: &Router, caller: Rc<Socket>) {
         Ok(None) => return caller.half_close(),
         Err(_elapsed) => Vec::new(),
     };
+
     let (port, protocol) = match read_greeting(router, &line) {
         Ok((greeting, Some(port))) => (port, greeting.protocol),
         Ok((greeting, None)) => return answer_and_close(&caller, answer_to_inquiry(router, &greeting)).await,
@@ -182,6 +189,7 @@ async fn serve_peer(router: &Router, caller: Rc<Socket>) {
             return answer_and_close(&caller, Answer::No(rejection)).await;
         }
     };
+
     let upstream = match router.gate.admit(port.app).await {
         Ok(upstream) => upstream,
         // This happens in every handover or start of the app, and the caller logs it if it lasts.
@@ -191,6 +199,7 @@ async fn serve_peer(router: &Router, caller: Rc<Socket>) {
         // The socket has logged its fault, and the caller has sent nothing.
         return;
     }
+
     match port.protocol {
         Protocol::Http => http::serve_replica(router, caller, protocol, port, upstream).await,
         Protocol::Tcp => relay(router, &caller, upstream).await,

@@ -115,6 +115,7 @@ impl<'a> Stream<'a> {
         let client = self.up.from;
         let server = self.up.to;
         let is_cut = matches!(ending, Ending::Cut(_));
+
         // This comes before the read, so that no byte is ahead of that FIN afterwards.
         let has_app_finished = is_cut && server.has_fin();
         let mut bytes = self.down.unsent.take();
@@ -122,10 +123,12 @@ impl<'a> Stream<'a> {
             // The app may have finished a response, of which only a slow client has delayed the end.
             bytes.extend(self.monitor.pass(Side::App, server.take_arrived()));
         }
+
         if self.monitor.recognition() != Recognition::Http2 {
             self.end(ending);
             return is_cut.then_some(Tail { bytes, close: if has_app_finished { Close::Fin } else { Close::Reset } });
         }
+
         self.end_http2(ending);
         if is_cut {
             self.monitor.finish(&mut bytes);
@@ -140,6 +143,7 @@ impl<'a> Stream<'a> {
         let server = self.up.to;
         // The step-down waits for the client's input, and not for the FIN or reset that the proxy adds below.
         self.upstream.note_unanswered_input();
+
         match ending {
             Ending::ByItself if client.fault().is_none() => {}
             Ending::ByItself => {
@@ -220,6 +224,7 @@ impl<'a> Stream<'a> {
         let mut both = pin!(async {
             tokio::join!(biased; self.up.run(read_ahead.from_client), self.down.run(read_ahead.from_server));
         });
+
         // What a side has sent before its reset is still delivered, but nothing is read for it any more.
         let last_pipe = tokio::select! {
             biased;
@@ -230,6 +235,7 @@ impl<'a> Stream<'a> {
                 None => return,
             },
         };
+
         self.deliver(last_pipe, async {
             tokio::select! {
                 () = both => {}
@@ -261,6 +267,7 @@ impl<'a> Stream<'a> {
             let began = clock::now();
             self.first_bytes().await;
             self.monitor.drain(began, self.router.context.settings.drain_timeout).await;
+
             if self.monitor.recognition() == Recognition::Http2 {
                 match self.upstream.admission.route {
                     Route::App(_) => self.unanswered_calls().await,
@@ -269,6 +276,7 @@ impl<'a> Stream<'a> {
                 }
                 return Cut::Call;
             }
+
             let is_silent = self.monitor.recognition() == Recognition::Likely
                 || (self.up.to.last_sent().is_none() && self.up.to.last_received().is_none());
             self.last_answer().await;

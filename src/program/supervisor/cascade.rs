@@ -48,12 +48,14 @@ impl Cascade {
             daemons: Vec::new(),
             has_reached_all: false,
         };
+
         if let Some(child) = child
             && may_pass_on(child, signal)
         {
             cascade.daemons = descendants::children_of(getpid());
             cascade.daemons.retain(|pid| *pid != child);
         }
+
         // The child comes first, so that it gets its signal even if /proc hides it.
         cascade.signal_trees(child.into_iter().collect());
         cascade.signal_adopted(child.is_none());
@@ -98,12 +100,14 @@ impl Cascade {
             return;
         }
         self.has_reached_all = true;
+
         let mut pids = Vec::new();
         for pid in descendants::pids() {
             if self.earlier.contains(&pid) && self.signalled.insert(pid) && kill_process(pid, self.signal).is_ok() {
                 pids.push(pid.as_raw_nonzero().to_string());
             }
         }
+
         if !pids.is_empty() {
             let reason = if times.stop_at.min(kill_at) <= now {
                 "the leadership ends before --stop-timeout does, so SIGKILL is near"

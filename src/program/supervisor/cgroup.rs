@@ -24,7 +24,8 @@ pub(crate) struct Cgroup(pub(crate) PathBuf);
 impl Cgroup {
     /// Returns the mount point of the hierarchy, and the cgroup of this process.
     fn current() -> Option<(&'static Path, Self)> {
-        let (path, pid) = (path_of("self")?, std::process::id().to_string());
+        let path = path_of("self")?;
+        let pid = std::process::id().to_string();
         let mut candidates = MOUNTS.iter().map(Path::new).map(|mount| (mount, Self(mount.join(&path))));
         candidates.find(|(_, group)| group.read("cgroup.procs").lines().any(|member| member == pid))
     }

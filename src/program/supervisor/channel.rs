@@ -54,7 +54,8 @@ impl Channel {
 
     /// Sends a message that may exceed a packet. The packet carries a pipe, which a background task fills.
     pub(super) fn send_large(&self, message: &impl Serialize) -> io::Result<()> {
-        let (bytes, (mut writer, reader)) = (serde_json::to_vec(message)?, pipe()?);
+        let bytes = serde_json::to_vec(message)?;
+        let (mut writer, reader) = pipe()?;
         self.send(&(), Some(reader.into_blocking_fd()?.as_fd()))?;
         tokio::spawn(async move { writer.write_all(&bytes).await });
         Ok(())

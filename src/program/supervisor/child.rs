@@ -67,6 +67,7 @@ impl SupervisedChild {
             reaper.send(&(&setup.cgroup, pending_release), Some(watchdog_socket.as_fd()))
         };
         send(pending_release).or_else(|_| send(None))?;
+
         let mut command = Command::new("/proc/self/exe");
         // Keep CMD and the cgroup path, which contains the unit's name, out of the arguments: `pkill -f JOB` must not
         // match the reaper.
@@ -80,6 +81,7 @@ impl SupervisedChild {
         if let Some(directory) = directory.filter(|directory| directory.join(".").is_dir()) {
             command.current_dir(directory);
         }
+
         let pid = command.spawn()?.id();
         let child = Self {
             pid,
@@ -92,6 +94,7 @@ impl SupervisedChild {
             is_watchdog_lost: false,
             is_finished: false,
         };
+
         child.channel.send(setup, Some(stdin))?;
         child.channel.send_large(&command_line)?;
         Ok(child)

@@ -60,8 +60,12 @@ pub(super) fn children_of(parent: Pid) -> Vec<Pid> {
 
 /// Finds a descendant that has left the cgroup of this process's unit, and would survive a kill of that cgroup.
 pub(super) fn outside_cgroup() -> Option<i32> {
+    let unit = Cgroup::unit_path()?;
     // The kernel kills all processes in a container when its PID 1 exits.
-    let unit = Cgroup::unit_path().filter(|_| !getpid().is_init())?;
+    if getpid().is_init() {
+        return None;
+    }
+
     let mut pids = of_self().into_iter().filter(|entry| !entry.is_zombie).map(|entry| entry.pid.as_raw_nonzero().get());
     pids.find(|pid| cgroup::path_of(pid).is_some_and(|path| !path.starts_with(&unit) || path.starts_with("..")))
 }
@@ -80,7 +84,8 @@ pub(super) fn own_zombies() -> Vec<Pid> {
 /// Returns true if this process group is not orphaned, so that a shell or another process in the session can continue
 /// it after a stop. The kernel makes the same check before a terminal stops a process group.
 pub(super) fn has_job_control() -> bool {
-    let (group, session) = (getpgrp(), getsid(None));
+    let group = getpgrp();
+    let session = getsid(None);
     let own = group.as_raw_nonzero().get();
     let parents =
         table().into_iter().filter(|entry| entry.group == own).filter_map(|entry| Pid::from_raw(entry.parent));

@@ -96,6 +96,7 @@ impl Program {
         let hidden = redaction_reason(&name.to_string_lossy());
         let subject = if hidden.is_some() { what.to_owned() } else { format!("{what} {}", name.to_string_lossy()) };
         let reject = |code, reason: &str| Err(CommandError { text: format!("{subject}: {reason}"), code });
+
         let mut is_found = false;
         for path in candidates(name, search) {
             if is_executable(&path) {
@@ -106,6 +107,7 @@ impl Program {
             }
             is_found |= path.exists();
         }
+
         if is_found {
             return reject(ExitCode::NotExecutable, "not executable");
         }

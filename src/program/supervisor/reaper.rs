@@ -32,16 +32,20 @@ pub(super) fn run(args: &WatchdogArgs) -> io::Result<()> {
     SigSet::all().thread_block()?;
     set_name(c"rl-reaper")?;
     set_child_subreaper(Some(getpid()))?;
-    let (timer, wrapper) = (PlainTimer::new()?, io::stdin());
+
+    let timer = PlainTimer::new()?;
+    let wrapper = io::stdin();
     ioctl_fionbio(&wrapper, false)?;
     let (packet, Some(watchdog_socket)) = channel::read(wrapper.as_fd())? else {
         return Err(io::Error::other("the wrapper is gone"));
     };
     let (cgroup, pending_release): (Option<Cgroup>, Option<PendingRelease>) = serde_json::from_slice(&packet)?;
+
     own_binary().arg(WATCHDOG).args(args.json.then_some("--json")).stdin(watchdog_socket.try_clone()?).status()?;
     kill_descendants(cgroup.as_ref(), &timer)?;
     // If the watchdog was killed, closing the last copy of its socket notifies the wrapper.
     drop(watchdog_socket);
+
     if let Some(PendingRelease { environment, token }) = pending_release
         && has_wrapper_died(&wrapper)?
     {

@@ -24,6 +24,7 @@ pub async fn step_down_if_stalled(wrapper: Handle, requests: Requests, ttl: Dura
     let interval = ttl / INTERVALS;
     loop {
         sleep(interval).await;
+
         let mut silent_intervals: u32 = 1;
         // This task ends as soon as that thread runs.
         let mut answer = wrapper.spawn(async {});
@@ -33,6 +34,7 @@ pub async fn step_down_if_stalled(wrapper: Handle, requests: Requests, ttl: Dura
                 let reason = "it can neither start nor stop work, so this replica does not extend or campaign";
                 error!(silent_ms = millis(ttl), reason, "the main thread is blocked");
             }
+
             // An involuntary step-down ends the extends, and does not release the lock before its deadline.
             let resign = Request::Resign { reason: StepDown::RenewTimeout, cooldown: interval * 3 };
             if silent_intervals >= INTERVALS && requests.send(resign).await.is_err() {
@@ -40,6 +42,7 @@ pub async fn step_down_if_stalled(wrapper: Handle, requests: Requests, ttl: Dura
                 return;
             }
         }
+
         if silent_intervals >= INTERVALS {
             info!("the main thread runs again");
         }

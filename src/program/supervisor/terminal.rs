@@ -17,7 +17,8 @@ impl Foreground {
     /// Moves the process group to the foreground and continues it. Returns `None` if the wrapper itself is not in the
     /// foreground.
     pub(super) fn give_to(group: i32) -> Option<Self> {
-        let (terminal, group) = (File::open("/dev/tty").ok()?, Pid::from_raw(group));
+        let terminal = File::open("/dev/tty").ok()?;
+        let group = Pid::from_raw(group);
         if tcgetpgrp(&terminal) != Ok(getpgrp()) {
             return None;
         }

@@ -59,19 +59,23 @@ fn run() -> io::Result<()> {
     set_child_subreaper(Some(getpid()))?;
     // Install the hook before the child starts. From then on, every descendant is part of the work.
     end_on_panic(|| descendants::signal_all(None, false, Signal::KILL));
+
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let mut ended = signal(SignalKind::child())?;
         // A signal sent by process name or to a whole cgroup is meant for the wrapper, which then sends an order.
         let _handlers = ignore_signals(&inherited)?;
         unblock_signals()?;
+
         let channel = Channel::new(io::stdin().as_fd().try_clone_to_owned()?)?;
         let Some((setup, Some(stdin))) = channel.receive_with::<Setup>().await? else {
             return Err(io::Error::other("the wrapper is gone"));
         };
+
         let format = if setup.is_log_json { LogFormat::Json } else { LogFormat::Text };
         let level = setup.log_level.parse().map_err(io::Error::other)?;
         log::start(LogSettings { level, format }).map_err(io::Error::other)?;
+
         let command: Vec<OsString> = channel.receive_large().await?;
         let mut watchdog = Watchdog::start(&command, setup, stdin, channel)?;
         watchdog.watch(&mut ended).await
@@ -103,6 +107,7 @@ impl Watchdog {
     fn start(command: &[OsString], setup: Setup, stdin: OwnedFd, channel: Channel) -> io::Result<Self> {
         let times = StopTimes::from(setup.times);
         let timer = BootTimer::new()?;
+
         let started = if clock::now() < times.stop_at {
             spawn(command, &setup, stdin)
         } else {
@@ -116,6 +121,7 @@ impl Watchdog {
                 return Err(err);
             }
         };
+
         let is_wrapper_gone = channel.send(&Report::Started(program.as_raw_nonzero().get()), None).is_err();
         Ok(Self {
             channel,
@@ -138,6 +144,7 @@ impl Watchdog {
                 self.report(&Report::Finished);
                 return Ok(());
             }
+
             self.enforce_times(clock::now());
             self.timer.arm(self.wakes_at(clock::now()))?;
             tokio::select! {
@@ -231,18 +238,21 @@ impl Watchdog {
         if is_orphaned {
             self.phase = Phase::Killing { since: now };
         }
+
         let is_late = self.phase == Phase::Running && self.times.stop_at <= now;
         if is_late && self.times.kill_at <= now {
             self.phase = Phase::Killing { since: now };
         } else if is_late {
             self.stop(self.setup.lost_signal, self.times.kill_at, Urgency::Immediate);
         }
+
         if let Phase::Stopping { kill_at } = self.phase
             && let Some(cascade) = &mut self.cascade
         {
             cascade.signal_adopted(self.is_reaped);
             cascade.signal_rest(kill_at, self.times, now);
         }
+
         if let Phase::Stopping { kill_at } = self.phase
             && kill_at.min(self.times.kill_at) <= now
         {
@@ -251,6 +261,7 @@ impl Watchdog {
         if let Phase::Killing { .. } = self.phase {
             descendants::kill_all(self.setup.cgroup.as_ref(), Some(self.program), !self.is_reaped);
         }
+
         if is_orphaned {
             warn!(pid = self.program.as_raw_nonzero().get(), "the wrapper is gone: killing what it started");
         }

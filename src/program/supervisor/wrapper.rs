@@ -192,6 +192,7 @@ impl Wrapper {
         health: Arc<AppMonitor>,
     ) -> io::Result<Self> {
         set_child_subreaper(Some(getpid()))?;
+
         // Do not forward ignored signals. With a terminal, `Suspension` handles Ctrl-Z.
         let is_job = is_job();
         // With the proxy, CMD gets its stop signal after the drain. A terminal's SIGWINCH is no stop signal.
@@ -200,13 +201,16 @@ impl Wrapper {
             plan.inherited.ignores(signal.as_raw()) || is_job && *signal == Signal::TSTP || after_drain == Some(*signal)
         };
         let signals = forward::listen(FORWARDED.into_iter().filter(|signal| !is_excluded(signal)))?;
+
         let timer = BootTimer::new()?;
         tokio::spawn(async {
             if let Err(err) = orphans::reap().await {
                 error!(reason = %err, "stopped reaping orphaned processes");
             }
         });
-        let (restarts, hooks) = (Backoff::new(PAUSE), Backoff::new(PAUSE));
+
+        let restarts = Backoff::new(PAUSE);
+        let hooks = Backoff::new(PAUSE);
         Ok(Self {
             plan,
             watch,
@@ -251,10 +255,12 @@ impl Wrapper {
             exit = self.run_main(token).await?;
             self.gate.iter().for_each(|gate| gate.note_command_gone());
         }
+
         self.pause(token, Duration::MAX).await?;
         if let Some(gate) = &self.gate {
             gate.emptied().await;
         }
+
         let reason = match self.phase(token, clock::now()) {
             LeadershipPhase::SteppingDown { reason, .. } | LeadershipPhase::Over { reason } => reason,
             LeadershipPhase::Leading { .. } => StepDown::Expired,
@@ -263,6 +269,7 @@ impl Wrapper {
             self.run_on_stepped_down(token).await?;
         }
         info!(token, reason = reason.as_str(), boot_ms = clock::now().as_millis(), "work stopped");
+
         if matches!(reason, StepDown::ChildExited | StepDown::HookFailed) {
             // The drain and the stop may have used up the cooldown, in which a standby was to take the lock.
             self.request(Request::Resign { reason, cooldown: PAUSE }).await;
@@ -271,6 +278,7 @@ impl Wrapper {
         while self.watch.leadership().work == Some(token) && !self.is_election_over {
             self.is_election_over = !self.watch.changed().await;
         }
+
         // A run-once job (`--keep-for`) must not start again after leadership was lost.
         let is_last =
             self.plan.work.on_lost == OnLost::Exit || self.has_started && self.plan.work.once.keep_for.is_some();
@@ -325,6 +333,7 @@ impl Wrapper {
             if !self.is_leading(token) {
                 return Ok(None);
             }
+
             self.has_started = true;
             let began = clock::now();
             let end = self.run_program(token, Role::Main, &main).await?;
@@ -334,6 +343,7 @@ impl Wrapper {
             if end.was_stopped {
                 return Ok(None);
             }
+
             let code = end.status.unwrap_or(Status::Signal(Signal::KILL.as_raw())).code();
             match self.policy_after(token, code, end.ran).await {
                 OnExit::Exit => {
@@ -364,6 +374,7 @@ impl Wrapper {
             // CMD treated a forwarded signal as a stop request, so the wrapper exits too.
             return OnExit::Exit;
         }
+
         let policy = self.plan.work.on_exit;
         // A server that exits no longer serves, whatever its exit code. Without the proxy, CMD may be a periodic job.
         let has_failed = code != ExitCode::Success.code() || self.gate.is_some() || policy == OnExit::HandOver;
@@ -373,6 +384,7 @@ impl Wrapper {
             let hint = if policy == OnExit::HandOver { AFTER_RESTART } else { AFTER_EXIT };
             warn!(token, code, failures, hint, "program failed");
         }
+
         self.failures = if has_failed && ran < MAX_PAUSE { self.failures.saturating_add(1) } else { 0 };
         let cannot_start = [ExitCode::NotExecutable, ExitCode::NotFound].iter().any(|exit| exit.code() == code);
         let is_broken = cannot_start || self.failures > MAX_RESTARTS || has_failed && self.health.is_overdue();
@@ -400,7 +412,8 @@ impl Wrapper {
         let Some(belief) = leadership.belief.as_ref().filter(|belief| belief.token == token) else {
             return LeadershipPhase::Over { reason: leadership.last_step_down.unwrap_or(StepDown::Expired) };
         };
-        let (work_until, deadline) = (belief.work_until, belief.deadline);
+        let work_until = belief.work_until;
+        let deadline = belief.deadline;
         match belief.over(now) {
             None => LeadershipPhase::Leading { work_until, deadline },
             Some(reason) if deadline <= now => LeadershipPhase::Over { reason },

@@ -33,13 +33,17 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) fn start(proxy_ports: &[u16]) -> Self {
-        let ((sender, counts), mut clients) = (watch::channel((0, 0)), JoinSet::new());
+        let (sender, counts) = watch::channel((0, 0));
+        let mut clients = JoinSet::new();
         for port in proxy_ports.iter().copied().cycle().take(CLIENTS) {
             let sender = sender.clone();
             clients.spawn(async move {
                 loop {
                     let has_failed = post(port).await.is_none();
-                    sender.send_modify(|(all, failed)| (*all, *failed) = (*all + 1, *failed + usize::from(has_failed)));
+                    sender.send_modify(|(all, failed)| {
+                        *all += 1;
+                        *failed += usize::from(has_failed);
+                    });
                 }
             });
         }

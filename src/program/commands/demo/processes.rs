@@ -129,8 +129,10 @@ impl Processes {
         if !self.target.nodes.is_empty() {
             return Ok(None);
         }
+
         let server = Server::find(&mut self.free_ports).await?;
         let name = format!("{} {}", server.program, server.version);
+
         let urls: Vec<String> = server.ports.iter().map(|port| format!("redis://127.0.0.1:{port}")).collect();
         let settings = |url: &String| {
             let url = NodeUrl::parse(url).expect("the generated URL is valid");
@@ -138,9 +140,11 @@ impl Processes {
             NodeSettings { password, ..NodeSettings::new(url) }.timed(&self.target.timing)
         };
         self.target.nodes = urls.iter().map(settings).collect();
+
         self.environment.set("REDLEADER_REDIS", urls.join(","));
         self.environment.set("REDLEADER_REDIS_PASSWORD", server.password.expose());
         self.server = Some(server);
+
         for node in 0..NODES {
             self.start_node(node).await?;
         }
@@ -165,12 +169,14 @@ impl Processes {
             "off",
         ]);
         command.args(["--log-level", "info", "--log-format", "json", "--control", &self.control(process).to_string()]);
+
         let ports = self.free_ports.take(2).map_err(DemoError::io("cannot find free ports for a proxy"))?;
         command.arg(format!("--proxy=http:127.0.0.1:{}={}", ports[0], self.app));
         command.arg(format!("--peer-address=127.0.0.1:{}", ports[1]));
         // The demo has no load balancer that would have to notice a shutdown.
         command.arg("--routing-delay=0s");
         self.proxy_ports.insert(name.to_owned(), ports[0]);
+
         self.environment.apply(command.as_std_mut());
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = command.spawn().map_err(DemoError::io(format!("cannot start replica {name}")))?;
@@ -219,7 +225,11 @@ impl Processes {
         for process in (0..self.all.len()).rev() {
             ended = ended.and(self.kill(process).await);
         }
-        for (node, &answered) in self.target.nodes.iter().zip(&self.answered).filter(|_| !self.has_own_nodes()) {
+        if self.has_own_nodes() {
+            return ended;
+        }
+
+        for (node, &answered) in self.target.nodes.iter().zip(&self.answered) {
             let what = format!("the key {} may still exist on {}", self.target.lock.state_key(), node.url.name());
             let erased = erase(node, &self.target.lock).await;
             // A node that never responded has none of the demo's keys.
@@ -236,9 +246,11 @@ impl Processes {
         let port = server.ports[node];
         let name = format!("{} on port {port}", server.program);
         let failed = || DemoError::io(format!("cannot start {name}"));
+
         let mut command = self.command(server.program);
         command.arg("-").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().map_err(failed())?;
+
         // Pass the config on stdin, to keep the password out of arguments and files. With this config the server writes
         // no files.
         let settings = format!(
@@ -248,6 +260,7 @@ impl Processes {
         let mut input = child.stdin.take().expect("stdin is a pipe");
         input.write_all(settings.as_bytes()).await.map_err(failed())?;
         drop(input);
+
         let log = Log::follow(child.stdout.take().expect("stdout is a pipe"));
         self.all.push(Process { name, child, log, may_end: false });
         Ok(())
@@ -282,6 +295,7 @@ impl Server {
                 Err(_) => return Err(DemoError::timeout(&format!("{program} --version exits"), END_LIMIT)),
             }
         }
+
         let advice = "install one (apt-get install redis-server, dnf install valkey), or use running Redis nodes \
                       with --redis";
         Err(DemoError(format!("neither redis-server nor valkey-server is on the PATH: {advice}")))

@@ -88,6 +88,7 @@ impl<'a> Scenario<'a> {
 
     async fn start_nodes(&mut self) -> Result<(), DemoError> {
         let server = self.processes.start_nodes().await?;
+
         let mut reader = self.reader()?;
         let deadline = clock::now() + SLACK;
         let seen = loop {
@@ -99,9 +100,11 @@ impl<'a> Scenario<'a> {
             self.processes.check()?;
             reader.pause(clock::now() + PERIOD).await;
         };
+
         if seen.reachable() < seen.quorum() || server.is_some() && seen.reachable() < seen.nodes.len() {
             return Err(no_quorum(&seen));
         }
+
         let names: Vec<&str> = seen.nodes.iter().map(|node| node.node.as_str()).collect();
         self.screen.section("Redis nodes")?;
         self.screen.print(match server {
@@ -112,6 +115,7 @@ impl<'a> Scenario<'a> {
         for node in seen.nodes.iter().filter(|node| node.error.is_some()) {
             self.screen.print(format_args!("{} has no vote: {}.", node.node, node.advice().unwrap_or_default()))?;
         }
+
         self.processes.answered = seen.nodes.iter().map(|node| node.error.is_none()).collect();
         Ok(())
     }
@@ -121,14 +125,19 @@ impl<'a> Scenario<'a> {
         for name in REPLICAS {
             self.replicas.insert(name.to_owned(), self.processes.start_replica(name)?);
         }
-        let (began, first) = (clock::now(), self.replicas[REPLICAS[0]]);
+
+        let began = clock::now();
+        let first = self.replicas[REPLICAS[0]];
         let wait = Wait::new(first, Duration::ZERO, "all replicas have started");
         while !self.replicas.values().all(|replica| self.processes.log(*replica).has_started) {
             self.pause(&wait).await?;
         }
-        let (names, lock) = (REPLICAS.join(", "), &self.processes.target.lock);
+
+        let names = REPLICAS.join(", ");
+        let lock = &self.processes.target.lock;
         self.screen.print(format_args!("The replicas {names} are `redleader run` processes of this binary,"))?;
         self.screen.print(format_args!("for the lock {lock} with a TTL of {}.", seconds(self.timing.ttl())))?;
+
         let mut has_reason = false;
         let wait = Wait::new(first, self.timing.quarantine(), "a replica is elected");
         while self.processes.elections().is_empty() {
@@ -140,10 +149,12 @@ impl<'a> Scenario<'a> {
             }
             self.screen.countdown("quarantine", left)?;
         }
+
         let Election { name, token, at_ms, .. } = self.next_leader().await?;
         self.screen.section("A leader is elected")?;
         let took = seconds(Moment::from_micros(at_ms * 1000).since(began));
         self.screen.highlight(format_args!("{name} leads, {took} after the start. Its fencing token is {token}."))?;
+
         let others: Vec<&str> = REPLICAS.into_iter().filter(|other| *other != name).collect();
         for other in &others {
             self.wait_for_standby(other).await?;
@@ -155,14 +166,17 @@ impl<'a> Scenario<'a> {
         self.screen.section("The leader stops")?;
         let old = self.leader();
         self.check_leader()?;
+
         let standbys = self.processes.proxy_ports.iter().filter(|(name, _)| **name != old.name);
         let mut load = Load::start(&standbys.map(|(_, port)| *port).collect::<Vec<_>>());
         load.more(REQUESTS).await;
+
         self.processes.stop(old.process).await?;
         let wait = Wait::new(old.process, Duration::ZERO, format!("{} steps down", old.name));
         while self.processes.log(old.process).stepped_down.is_none() {
             self.pause(&wait).await?;
         }
+
         let new = self.next_leader().await?;
         let gap = match self.processes.log(old.process).stepped_down.and_then(|at_ms| new.at_ms.checked_sub(at_ms)) {
             None => return Err(DemoError::bug(&format!("{} led before {} had stepped down", new.name, old.name))),
@@ -172,10 +186,12 @@ impl<'a> Scenario<'a> {
         self.screen.print(format_args!("{} was stopped with SIGTERM: it stepped down, released the lock", old.name))?;
         self.screen.print("and exited with code 0.")?;
         self.screen.highlight(format_args!("{} leads, {gap} after {} stepped down.", new.name, old.name))?;
+
         let (all, failed) = load.more(REQUESTS).await;
         drop(load);
         self.screen.print("Meanwhile, clients sent POST requests through the standbys' proxies.")?;
         self.screen.highlight(format_args!("{failed} of {all} requests failed."))?;
+
         self.restart(&old.name).await
     }
 
@@ -184,6 +200,7 @@ impl<'a> Scenario<'a> {
         let old = self.leader();
         let wait = Wait::new(old.process, Duration::ZERO, format!("{} reports its deadline", old.name));
         let deadline_ms = self.next_report(&wait).await?.valid_until_boot_ms.ok_or_else(|| lost(&old))?;
+
         let killed = clock::now();
         self.processes.kill(old.process).await?;
         let validity = Moment::from_micros(deadline_ms * 1000).since(killed);
@@ -192,12 +209,14 @@ impl<'a> Scenario<'a> {
             "Its lock is valid for {} more; until then no other replica can lead.",
             seconds(validity)
         ))?;
+
         let new = self.next_leader().await?;
         if new.at_ms < deadline_ms {
             return Err(DemoError::bug(&format!("{} led before the deadline of {}", new.name, old.name)));
         }
         let took = seconds(Moment::from_micros(new.at_ms * 1000).since(killed));
         self.screen.highlight(format_args!("{} leads, {took} after the kill.", new.name))?;
+
         self.restart(&old.name).await
     }
 
@@ -209,10 +228,14 @@ impl<'a> Scenario<'a> {
         self.screen.print(format_args!("{node} was killed. Two of three nodes are left, which is a quorum."))?;
         let usual = self.timing.extend_every() * (EXTENDS + 1) * 2;
         let wait = Wait::new(process, usual, format!("{name} extends the lock without {node}"));
-        let (mut extends, mut valid_until) = (0, u64::MAX);
+        let mut extends = 0;
+        let mut valid_until = u64::MAX;
         while extends < EXTENDS {
             let report = self.next_report(&wait).await?;
-            let Some(until) = report.valid_until_boot_ms.filter(|_| !report.nodes[FAILED_NODE].up) else { continue };
+            let Some(until) = report.valid_until_boot_ms else { continue };
+            if report.nodes[FAILED_NODE].up {
+                continue;
+            }
             extends += u32::from(until > valid_until);
             valid_until = until;
         }
@@ -226,13 +249,16 @@ impl<'a> Scenario<'a> {
         let Election { name, process, .. } = self.leader();
         let node = self.processes.target.nodes[FAILED_NODE].url.name();
         self.processes.start_node(FAILED_NODE).await?;
-        let (mut reader, usual) = (self.reader()?, self.timing.extend_every() * 4);
+
+        let mut reader = self.reader()?;
+        let usual = self.timing.extend_every() * 4;
         let wait = Wait::new(process, usual, format!("{name} writes the key to {node}"));
         while reader.observe(None).await.nodes[FAILED_NODE].owner.as_ref().and_then(Owner::identity) != Some(&name) {
             self.pause(&wait).await?;
         }
         self.screen.print(format_args!("{node} was restarted without its data, and has the lock's key again."))?;
         self.screen.print("Its vote does not count during its quarantine: it may have forgotten a grant.")?;
+
         let wait = Wait::new(process, self.timing.quarantine() + usual, format!("{node} has a vote again"));
         // Until the leader detects the restart, it still reports the node's previous vote.
         let mut was_quarantined = false;
@@ -245,6 +271,7 @@ impl<'a> Scenario<'a> {
                 break;
             }
         }
+
         self.check_leader()?;
         self.screen.highlight(format_args!("All three nodes vote for {name} again. It has led the whole time."))
     }

@@ -22,10 +22,12 @@ pub(super) fn acl(lock: &LockName, settings: &NodeSettings, facts: &Facts) -> Ve
         "subscribe",
         "unsubscribe",
     ];
+
     let info = facts.profile.info();
     let mut words: Vec<String> = ["ACL", "SETUSER", &facts.user].map(str::to_owned).to_vec();
     words.push(format!("~{}", pattern(lock.as_str())));
     words.push(format!("~{}", pattern(&lock.state_key())));
+
     // Redis 6.2 introduced channel permissions. In that version, a user has all channels until they are reset.
     let version = info.text("redis_version");
     if version.starts_with("6.2.") || version.is_empty() {
@@ -34,6 +36,7 @@ pub(super) fn acl(lock: &LockName, settings: &NodeSettings, facts: &Facts) -> Ve
     if !version.starts_with("6.0.") {
         words.push(format!("&{}", pattern(&lock.channel())));
     }
+
     words.extend(COMMANDS.map(|name| format!("+{name}")));
     words.push("+pubsub|numsub".to_owned());
     if settings.url.has_database() {

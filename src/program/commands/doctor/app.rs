@@ -23,6 +23,7 @@ pub(super) async fn check(
             findings.extend(check_ports(settings, lock, holder, of_peer_port.is_some()).await);
         }
     }
+
     for ReplicaFault { identity, fault } in replicas {
         match holder {
             Some(holder) if holder.owner.identity() != Some(&identity) => {

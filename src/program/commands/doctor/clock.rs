@@ -33,17 +33,20 @@ impl Clock {
         // Measure the rate only after the last step.
         let mut since = 0;
         for (index, pair) in readings.windows(2).enumerate() {
-            let (before, after) = (interval(&pair[0]), interval(&pair[1]));
+            let before = interval(&pair[0]);
+            let after = interval(&pair[1]);
             let gap = if after.0 > before.1 { after.0 - before.1 } else { (after.1 - before.0).min(0) };
             if gap.abs() > step {
                 since = index + 1;
                 stepped = if gap.abs() > stepped.abs() { gap } else { stepped };
             }
         }
+
         let steady = readings.get(since..)?;
         let share = steady.len().div_ceil(5);
         let last = fastest(steady.get(steady.len() - share..)?)?;
         let first = fastest(steady.get(..share)?)?;
+
         let (low, high) = interval(last);
         let round_trip = readings.iter().map(round_trip).min()?;
         let rate = rate(first, last);
@@ -65,7 +68,8 @@ pub(super) fn compare(mut clocks: Vec<&mut Clock>) {
 }
 
 fn rate(first: &Reading, last: &Reading) -> Option<(i64, i64)> {
-    let (a, b) = (interval(first), interval(last));
+    let a = interval(first);
+    let b = interval(last);
     let over = last.sent.since(first.sent);
     if over < MIN_RATE_TIME {
         return None;

@@ -30,7 +30,8 @@ impl ExaminedNode {
     pub(super) async fn examine(settings: &NodeSettings, target: &Target, measure: Duration) -> Self {
         let scripts = Scripts::new(&target.lock, target.nodes.iter().map(|node| &node.url));
         let step = target.timing.ttl() * target.timing.margin_permille() / 1000;
-        let (mut clock, mut may_subscribe) = (None, true);
+        let mut clock = None;
+        let mut may_subscribe = true;
         let asked = async {
             let (mut probe, facts) = Probe::open(settings, &scripts, target.timing.quarantine()).await?;
             clock = Clock::measure(&read_clock(&mut probe, measure).await?, step);
@@ -55,7 +56,8 @@ const READINGS: u32 = 60;
 const MIN_PERIOD: Duration = Duration::from_millis(20);
 
 async fn read_clock(probe: &mut Probe, measure: Duration) -> Result<Vec<Reading>, Failure> {
-    let (mut next, end) = (now(), now() + measure);
+    let mut next = now();
+    let end = now() + measure;
     let mut readings = Vec::new();
     // There is no reading if the ACL denies TIME, which is a separate finding.
     while let Some(reading) = probe.read_clock().await? {

@@ -17,8 +17,10 @@ pub(super) fn text(report: &Report<'_>) -> Lines {
     if let Some(origin) = &report.origin {
         label(&mut out, "server", &origin.to_string());
     }
+
     let nodes = report.nodes.len();
-    let (required, voters) = (report.seen.quorum(), report.seen.voters());
+    let required = report.seen.quorum();
+    let voters = report.seen.voters();
     let spare = match voters.checked_sub(required) {
         None => "no quorum".to_owned(),
         Some(0) => "none of them may fail".to_owned(),
@@ -27,6 +29,7 @@ pub(super) fn text(report: &Report<'_>) -> Lines {
     let votes = format!("{voters} of {nodes} Redis nodes can vote, {required} required; {spare}");
     label(&mut out, "quorum", &if nodes == 0 { report.seen.answering() } else { votes });
     label(&mut out, "leader", &report.seen.holder().map_or_else(|| report.seen.summary(), |holder| holder.title()));
+
     for (name, line) in timing(&report.target.timing) {
         label(&mut out, name, &line);
     }
@@ -34,6 +37,7 @@ pub(super) fn text(report: &Report<'_>) -> Lines {
         let verdict = if change.safe { "safe in one rolling update" } else { "not safe" };
         label(&mut out, "next", &format!("{change}; {} in total: {verdict}", count(change.nodes, "Redis node")));
     }
+
     out.push("");
     if nodes > 0 {
         table(&mut out, report);
@@ -41,6 +45,7 @@ pub(super) fn text(report: &Report<'_>) -> Lines {
     for finding in &report.findings {
         add_finding(&mut out, finding, nodes);
     }
+
     out.push(verdict(report));
     out
 }
@@ -79,8 +84,11 @@ fn verdict(report: &Report<'_>) -> String {
 
 /// Formats the timing constraints of protocol rule 21. They always hold, because the configuration was validated.
 fn timing(timing: &Timing) -> Vec<(&'static str, String)> {
-    let (ttl, margin) = (Short(timing.ttl()), Percent(timing.margin_permille()));
-    let (extend, node, grace) = (Short(timing.extend_every()), Short(timing.node_timeout()), Short(timing.grace()));
+    let ttl = Short(timing.ttl());
+    let margin = Percent(timing.margin_permille());
+    let extend = Short(timing.extend_every());
+    let node = Short(timing.node_timeout());
+    let grace = Short(timing.grace());
     let sum = Short(timing.extend_every() + timing.node_timeout() * 2);
     let limit = Short(timing.validity().saturating_sub(timing.grace()));
     let minimum = timing.ttl() * (1000 + timing.margin_permille()) / 1000;

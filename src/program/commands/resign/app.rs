@@ -34,6 +34,7 @@ pub(super) async fn wait(control: &ControlAddress, first: Report, deadline: Mome
     let mut leader = first;
     let mut led_since = began;
     let mut backoff = Backoff::new(MIN_PAUSE);
+
     loop {
         let mut app = match control::serving(control).await {
             Serving::Yes => App::Serving,
@@ -41,6 +42,7 @@ pub(super) async fn wait(control: &ControlAddress, first: Report, deadline: Mome
             Serving::Unknown if awaited == Awaited::Any => app_without_proxy(control, &leader).await,
             Serving::Unknown => return End::NewLeader { report: leader, app_fault: None },
         };
+
         // The answer is about the expected leader only if that one still leads afterwards.
         let Some(last) = control::report(control).await else { return End::Unreachable };
         let now = clock::now();
@@ -48,6 +50,7 @@ pub(super) async fn wait(control: &ControlAddress, first: Report, deadline: Mome
             led_since = now;
             app = App::Faulty("the leader has just changed".to_owned());
         }
+
         match app {
             _ if last.holder_kind.is_none() && now >= deadline => return End::TimedOut(last, now.since(began)),
             _ if last.holder_kind.is_none() => {}
@@ -57,6 +60,7 @@ pub(super) async fn wait(control: &ControlAddress, first: Report, deadline: Mome
             App::Faulty(fault) if now >= deadline => return End::NewLeader { report: last, app_fault: Some(fault) },
             App::Faulty(_) => {}
         }
+
         leader = last;
         sleep(backoff.pause(MAX_PAUSE)).await;
         // Ignore errors, because the replica checks the lock within half a TTL anyway.

@@ -19,10 +19,12 @@ pub(super) async fn describe(config: ResignConfig, accepted: String, held_lock: 
         End::NewLeader { report, app_fault } => (Some(report), app_fault.as_ref()),
         End::NotAwaited | End::TimedOut(..) | End::Unreachable => (None, None),
     };
+
     let other_leads = next.is_some_and(|next| !next.leading && missed_successor(to.as_ref(), next).is_none());
     let is_done = other_leads && app_fault.is_none();
     let needs_successor = timeout.is_some_and(|timeout| !timeout.is_zero());
     let code = if needs_successor && !is_done { ExitCode::Degraded } else { ExitCode::Success };
+
     let failed = if is_done || matches!(end, End::NotAwaited) { Vec::new() } else { others(&control, next).await };
     let mut sentences = vec![accepted];
     sentences.extend(end.sentence(to.as_ref(), &failed));
@@ -31,6 +33,7 @@ pub(super) async fn describe(config: ResignConfig, accepted: String, held_lock: 
     if output == Output::Text {
         return CommandOutput::result(code, Lines::from_iter(sentences));
     }
+
     let fields = json!({
         "handedOver": held_lock && other_leads,
         "holder": next.map(|next| &next.holder),

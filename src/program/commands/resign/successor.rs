@@ -35,18 +35,22 @@ pub(super) async fn follow(control: &ControlAddress, before: &Report, timeout: O
     let began = clock::now();
     let mut deadline = began + timeout.unwrap_or(LIMIT);
     let mut backoff = Backoff::new(MIN_PAUSE);
+
     loop {
         sleep(backoff.pause(MAX_PAUSE)).await;
         let Some(last) = control::report(control).await else { return End::Unreachable };
+
         // Until the release reaches the nodes, a lock check may still find the replica's own key.
         let is_other = last.holder_kind.is_some() && last.holder.as_ref() != Some(&last.identity);
         if is_other || last.leading && last.token != before.token {
             return End::NewLeader { report: last, app_fault: None };
         }
+
         let now = clock::now();
         if now >= deadline {
             return End::TimedOut(last, now.since(began));
         }
+
         if !holds_lock(&last) {
             if timeout.is_none() {
                 deadline = deadline.min(now + MAX_VACANCY);

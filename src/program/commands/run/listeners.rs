@@ -30,6 +30,7 @@ impl Listeners {
             Listen::At(address) => http::bind_tcp(address).map(Some),
             Listen::Everywhere(port) => http::bind_everywhere(port).map(Some),
         };
+
         // Unrelated run-once jobs may overlap on one host, so fall back to a free port.
         let is_once = config.work.once.wait_at_most.is_some() || config.work.once.keep_for.is_some();
         let uses_fallback_port = is_once && config.is_listen_default && public.as_ref().is_err_and(is_in_use);
@@ -37,6 +38,7 @@ impl Listeners {
             public = http::bind_tcp((Ipv4Addr::LOCALHOST, 0).into()).map(Some);
         }
         let public = skip_if_optional(public, config.is_listen_default && !config.work.command.is_empty())?;
+
         let address = public.as_ref().and_then(Listener::local_addr).map(|mut address| {
             // A dual-stack socket accepts connections on both loopback addresses.
             let is_ipv4 = address.is_ipv4() || matches!(config.listen, Listen::Everywhere(_));
@@ -45,6 +47,7 @@ impl Listeners {
             }
             address
         });
+
         let control_address = if uses_fallback_port && config.is_control_default {
             address.map(|address| default_control(address.port().into()))
         } else {
@@ -52,7 +55,8 @@ impl Listeners {
         };
         let control = control_address.as_ref().map(http::bind_control).transpose();
         let control = skip_if_optional(control, config.is_control_default)?;
-        let control_address = control_address.filter(|_| control.is_some());
+        let control_address = if control.is_some() { control_address } else { None };
+
         Ok(Self {
             public,
             control,

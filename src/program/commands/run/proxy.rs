@@ -19,6 +19,7 @@ pub(super) fn start(
     is_wrapped: bool,
 ) -> Result<Option<Proxy>, RunError> {
     let Some(settings) = &config.proxy else { return Ok(None) };
+
     let peer = settings.peer_address;
     let socket = http::bind_for_proxy("--peer-address", Some(peer.ip()), peer.port())?;
     let mut listeners = vec![Listener { purpose: Purpose::Peer, socket }];
@@ -26,6 +27,7 @@ pub(super) fn start(
         let socket = http::bind_for_proxy("--proxy", port.address, port.number)?;
         listeners.push(Listener { purpose: Purpose::Proxy(*port), socket });
     }
+
     // If files are scarce, accepted connections get the larger share, because idle ones need no outgoing connection.
     let files = http::spare_files();
     let max_connections = settings.max_connections.min(files / 3 * 2);
@@ -34,6 +36,7 @@ pub(super) fn start(
         let reason = "the limit of open files is too low for --proxy-max-connections: raise `ulimit -Hn`";
         warn!(max_connections, max_outgoing, reason, "proxy connections limited");
     }
+
     let status = Status::new(endpoints.metrics.proxy()?, config.watched_app.startup());
     endpoints.proxy = Some(status.clone());
     let context = Context {
@@ -46,10 +49,12 @@ pub(super) fn start(
         requests: endpoints.requests.clone(),
         metrics: status.metrics.clone(),
     };
+
     for port in &settings.ports {
         let address =
             port.address.map_or(format!(":{}", port.number), |ip| SocketAddr::new(ip, port.number).to_string());
         info!(protocol = port.protocol.as_str(), address, app = %port.app, %peer, "proxy listening");
     }
+
     Proxy::start(context, status, listeners, is_wrapped).map(Some).map_err(|err| RunError::System("the proxy", err))
 }

@@ -33,6 +33,7 @@ pub(super) fn enable_lock_recovery(
         restart_on_panic(Some(clock::now() + instance_lock::min_tenure(timing)));
         InstanceLock::of_sidecar(replica, served_app(config, listeners), timing)
     };
+
     match &instance_lock {
         Ok(instance_lock) => election.recover_lock(Some(instance_lock.fingerprint), instance_lock.dead_holder),
         // Runs of a cron job are expected to overlap.
@@ -48,10 +49,11 @@ pub(super) fn enable_lock_recovery(
 /// Identifies a sidecar's app by its pod, and by the interfaces on which it reads the leadership.
 fn served_app(config: &Config, listeners: &Listeners) -> impl Hash {
     // The default control address is derived from the port or the PID, so it does not identify the app.
-    let control = config.control.as_ref().filter(|_| !config.is_control_default);
+    let control = if config.is_control_default { None } else { config.control.as_ref() };
     let file = config.leadership_file.as_deref();
     // Outside a pod, one path can name different files: it may be relative, or in another mount namespace.
-    let directory = file.filter(|_| config.pod_uid.is_none()).and_then(|file| file.with_file_name(".").metadata().ok());
+    let directory =
+        if config.pod_uid.is_none() { file.and_then(|file| file.with_file_name(".").metadata().ok()) } else { None };
     (&config.pod_uid, &listeners.url, control, file, directory.map(|directory| (directory.dev(), directory.ino())))
 }
 

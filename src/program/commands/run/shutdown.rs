@@ -44,6 +44,7 @@ pub(super) async fn supervise(
 ) -> Result<u8, RunError> {
     let Components { work, proxy, app_ports, state, reporting, listeners, endpoints, nodes, auto_handover } =
         components;
+
     let (stop, stopped) = watch::channel(false);
     let mut serving = listeners.serve(&endpoints, nodes, &stopped);
     let mut code = work.is_none().then_some(ExitCode::Success.code());
@@ -51,6 +52,7 @@ pub(super) async fn supervise(
     let mut work = std::pin::pin!(finish(work));
     let watch = endpoints.watch.clone();
     let backend = watch.leadership().backend();
+
     let reason = tokio::select! {
         ended = watch.ended() => return Err(unexpected_end(ended, backend)),
         Some(ended) = serving.join_next() => {
@@ -64,6 +66,7 @@ pub(super) async fn supervise(
         }
         signal = signals.received(&state) => signal,
     };
+
     restart_on_panic(None);
     info!(reason, "stopping");
     // From here on, only the shutdown decides when the lock is released.
@@ -73,6 +76,7 @@ pub(super) async fn supervise(
     if let Some(pod_termination) = pod_termination {
         pod_termination.outlive_app(&app_ports).await.map_err(|err| RunError::System("a timer", err))?;
     }
+
     let election = async {
         if let Some(proxy) = proxy {
             proxy.stop().await;
@@ -87,6 +91,7 @@ pub(super) async fn supervise(
             None => work.await,
         }
     };
+
     let mut both = std::pin::pin!(async { tokio::try_join!(election, work) });
     let ended = loop {
         match tokio::time::timeout(limit, &mut both).await {
@@ -96,11 +101,13 @@ pub(super) async fn supervise(
             Ok(ended) => break Ok(ended?),
         }
     };
+
     // The lock is already released, so this delays only the exit.
     reporting.finish().await;
     // The endpoints stop last, so that clients can see the end of the leadership.
     let _ = stop.send(true);
     while serving.join_next().await.is_some() {}
+
     match ended {
         Ok((Ok(()), 0)) if reason == "SIGHUP" => Ok(ExitCode::HungUp.code()),
         Ok((Ok(()), code)) => Ok(code),

@@ -44,6 +44,7 @@ pub(super) fn plan(
     if let Some(reason) = containment.warning {
         warn!(%lock, reason, "work may resist a stop");
     }
+
     Plan {
         work: work.clone(),
         programs,
@@ -51,7 +52,7 @@ pub(super) fn plan(
         containment,
         identity: identity.clone(),
         environment: environment(config, listeners),
-        release_settings: config.release_settings.clone().filter(|_| ends_with_programs(config)),
+        release_settings: if ends_with_programs(config) { config.release_settings.clone() } else { None },
         ttl: config.target.timing.ttl(),
         routing_delay: config.routing_delay,
         log: *log,

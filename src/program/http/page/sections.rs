@@ -40,9 +40,11 @@ impl<'a> Sections<'a> {
 
     /// Renders the holder of the lock. "Nobody leads" needs a quorum of free nodes as evidence.
     fn leader(&self) -> String {
-        let (leadership, now) = (&self.leadership, self.now);
+        let leadership = &self.leadership;
+        let now = self.now;
         let free = leadership.nodes.iter().filter(|node| node.vote == Vote::Free).count();
         let unknown = || verdict("unknown", "Leader unknown", ": this replica cannot tell who leads");
+
         let content = match (leadership.belief(now), leadership.holder(now - RECHECK)) {
             (Some(belief), _) if leadership.is_leading(now) => [
                 verdict("good", &subject(self.identity()), " leads"),
@@ -69,6 +71,7 @@ impl<'a> Sections<'a> {
             _ if free >= leadership.quorum => verdict("bad", "nobody", " leads"),
             _ => unknown(),
         };
+
         section("leader", "Lock holder", &content)
     }
 
@@ -117,13 +120,17 @@ impl<'a> Sections<'a> {
     }
 
     fn backend(&self) -> String {
-        let (voters, quorum, all) = (self.voters(), self.leadership.quorum, self.leadership.nodes.len());
+        let voters = self.voters();
+        let quorum = self.leadership.quorum;
+        let all = self.leadership.nodes.len();
         let rows: String = self.leadership.nodes.iter().map(|node| self.node(node)).collect();
         if self.leadership.backend() == BackendKind::Lease {
             let health = if self.reaches_quorum() { badge("good", "Available") } else { badge("bad", "Unavailable") };
             return section("backend", "Kubernetes Lease", &(health + &table(&["Lease", "State", "Latency"], &rows)));
         }
-        let health = match voters.checked_sub(quorum).filter(|_| self.reaches_quorum()) {
+
+        let spare = if self.reaches_quorum() { voters.checked_sub(quorum) } else { None };
+        let health = match spare {
             Some(0) if all > quorum => badge("warn", "No failure to spare"),
             Some(_) if voters < all => badge("warn", "Degraded"),
             Some(_) => badge("good", "Healthy"),
@@ -134,9 +141,10 @@ impl<'a> Sections<'a> {
     }
 
     fn node(&self, node: &NodeView) -> String {
-        let left = node.quarantined_until.filter(|until| self.now < *until).or(node.lease).filter(|_| node.up);
+        let left = if node.up { node.quarantined_until.filter(|until| self.now < *until).or(node.lease) } else { None };
         let left = left.map(|until| format!(", {}", seconds(until.since(self.now))));
-        let latency = node.latency.filter(|_| node.up).map(|took| format!("{:.1} ms", took.as_secs_f64() * 1000.0));
+        let latency = if node.up { node.latency } else { None };
+        let latency = latency.map(|took| format!("{:.1} ms", took.as_secs_f64() * 1000.0));
         let error = node.error.map(|kind| format!("<p class=\"bad\">{}: {}</p>", kind.as_str(), escape(kind.advice())));
         format!(
             "<tr><th scope=\"row\">{}{}</th><td>{}{}</td><td>{}</td></tr>",
@@ -223,7 +231,9 @@ fn app(AppFault { cause, failures, advice, .. }: &AppFault) -> String {
 
 fn proxy(proxy: &ProxyMetrics) -> String {
     let totals = Outcome::ALL.map(|outcome| format!("{} {}", proxy.requests(outcome).get(), outcome.as_str()));
-    let (open, held, totals) = (proxy.connections.get(), proxy.held.get(), totals.join(", "));
+    let open = proxy.connections.get();
+    let held = proxy.held.get();
+    let totals = totals.join(", ");
     let content =
         format!("<p>Open connections: {open}. Held requests: {held}.</p><p>Requests since the start: {totals}.</p>");
     section("proxy", "Proxy", &content)

@@ -99,6 +99,7 @@ impl<'a> Loader<'a> {
 
     fn node(&mut self, event: Event<'a>, key: &str, depth: usize) -> Result<Node, String> {
         check_depth(depth)?;
+
         let anchor = event.anchor_id();
         let node = if let Event::Scalar(text, style, _, tag) = &event {
             self.quotes.note(key, text, *style);
@@ -114,6 +115,7 @@ impl<'a> Loader<'a> {
         } else {
             return Err("is not valid YAML: a value is missing".to_owned());
         };
+
         if let Some(anchor) = anchor {
             self.anchors.insert(anchor, self.copies.copy(&node)?);
         }
@@ -140,9 +142,11 @@ impl<'a> Loader<'a> {
             if matches!(event, Event::MappingEnd) {
                 return Ok(Node { value: entries.into(), ..mapping });
             }
+
             let is_merge = event.scalar() == Some(("<<", ScalarStyle::Plain));
             let key = scalar::key(mapping.adopt(self.node(event, "", depth + 1)?));
             let key = key.ok_or("has a key that is not text, such as `null` or an unrendered `{{ … }}`: quote it")?;
+
             let event = self.next()?;
             let value = mapping.adopt(self.node(event, &key, depth + 1)?);
             if is_merge {

@@ -112,6 +112,7 @@ impl Shared {
         self.stat.get_or_init(|| fs::canonicalize("/proc/thread-self/stat").ok());
         // A seccomp filter may kill the process for calling `setpriority`.
         let mut may_be_nice = secure_computing_mode() != Ok(SecureComputingMode::Filter);
+
         loop {
             match self.next_job() {
                 Job::Write(line) => {

@@ -91,10 +91,12 @@ impl Body for Relayed {
         if matches!(self.progress.get(), Some(BodyEnd::Broken(_))) {
             return Poll::Pending;
         }
+
         // hyper would buffer as much as the limit of a head for each slow reader.
         if let Some(to) = self.to.upgrade() {
             ready!(to.poll_flushed(cx));
         }
+
         let Some(body) = &mut self.body else { return Poll::Ready(None) };
         match ready!(Pin::new(body).poll_frame(cx)) {
             Some(Ok(frame)) => {

@@ -109,11 +109,13 @@ impl Exchange<'_> {
             server.half_close();
             Upload::Finished
         };
+
         // The client's reset may be behind the end of its body, which an app that does not read never gets to.
         let not_read = async {
             self.client.socket.broken().await;
             delivery::wait(server, Output::Complete, pending()).await
         };
+
         tokio::select! {
             biased;
             upload = uploaded => Ok(upload),
@@ -176,10 +178,12 @@ impl Exchange<'_> {
             // The server's connection has ended, which the response reports.
             BodyEnd::Dropped => false,
         };
+
         if !is_passed_on {
             self.client.discarded(DISCARD_LIMIT).await;
             return Interruption::Cut(Cut::DiscardLimit);
         }
+
         let pass_on_fin = async {
             self.server.wire.flushed().await;
             self.server.upstream.socket.half_close();

@@ -51,11 +51,13 @@ pub(super) fn prepare_request<B>(request: &mut Request<B>, client: Option<&Heade
     if has_listed_header(headers) {
         replace_hop_by_hop_of_request(headers);
     }
+
     // hyper forwards only declared trailers, and some servers merge them into the headers.
     let own = || ["redleader-token", "x-forwarded-for"].into_iter().chain(ALIASES);
     if items(headers, TRAILER).any(|name| own().any(|own| name.eq_ignore_ascii_case(own))) {
         headers.remove(TRAILER);
     }
+
     let Some(client) = client else { return };
     match headers.entry(FORWARDED_FOR) {
         Entry::Vacant(entry) => {

@@ -57,6 +57,7 @@ async fn dispensable(client: &Socket, router: &Router, idle_for: impl Fn() -> Du
             }
         }
     };
+
     tokio::select! {
         biased;
         () = router.slots.wanted(&idle_for) => {}
@@ -86,6 +87,7 @@ pub(super) async fn linger(client: &Socket, router: &Router) {
         client.half_close();
         pending().await
     };
+
     let discard_input = async {
         while client.read(|| usize::MAX).await.is_ok_and(|chunk| !chunk.is_empty()) {
             if clock::now().since(since) >= LINGER_LIMIT {
@@ -93,6 +95,7 @@ pub(super) async fn linger(client: &Socket, router: &Router) {
             }
         }
     };
+
     tokio::select! {
         biased;
         never = send_fin => never,

@@ -53,6 +53,7 @@ async fn ask_admission(outgoing: &mut Outgoing) -> bool {
     let mut request = Request::new(Relayed::empty());
     *request.method_mut() = Method::OPTIONS;
     *request.uri_mut() = Uri::from_static("*");
+
     let Outgoing { sender, upstream, .. } = outgoing;
     let asked = async {
         let response = sender.send_request(request).await?;
@@ -63,6 +64,7 @@ async fn ask_admission(outgoing: &mut Outgoing) -> bool {
         () = upstream.superseded() => return false,
         answer = timeout(ANSWER_LIMIT, asked) => answer,
     };
+
     let error = match answer {
         Ok(Ok(ADMITTED)) => return true,
         Ok(Ok(other)) => other.to_string(),
@@ -161,12 +163,16 @@ impl PeerAdmission {
     pub(super) async fn take(&mut self, router: &Router, port: Port) -> Result<Outgoing, Failure> {
         // The request may arrive long after its admission, and must still have the whole grace to finish.
         let has_grace = self.admission().is_some_and(Admission::has_grace);
-        let state = Some(std::mem::replace(&mut self.state, State::Spent)).filter(|_| has_grace);
+        if !has_grace {
+            self.state = State::Spent;
+        }
+
+        let state = std::mem::replace(&mut self.state, State::Spent);
         let connected = match state {
-            Some(State::Reusing(outgoing)) => return Ok(outgoing),
-            Some(State::Admitted(upstream)) => Ok(upstream),
-            Some(State::Readmitted(admission)) => Box::pin(self.reconnect(router, port, Some(admission))).await,
-            Some(State::Standing(kept) | State::Revoked(kept)) => {
+            State::Reusing(outgoing) => return Ok(outgoing),
+            State::Admitted(upstream) => Ok(upstream),
+            State::Readmitted(admission) => Box::pin(self.reconnect(router, port, Some(admission))).await,
+            State::Standing(kept) | State::Revoked(kept) => {
                 let admission = Rc::clone(kept.admission());
                 match kept.into_recent() {
                     Some(outgoing) => return Ok(outgoing),
@@ -174,8 +180,9 @@ impl PeerAdmission {
                 }
             }
             // A stalled standby may have outlasted its admission, which matters only if the gate has closed since.
-            Some(State::Spent) | None => Box::pin(self.reconnect(router, port, None)).await,
+            State::Spent => Box::pin(self.reconnect(router, port, None)).await,
         };
+
         match connected {
             Ok(upstream) => Outgoing::start(upstream).await,
             Err(GateError::NotLeading) => {
@@ -206,6 +213,7 @@ impl PeerAdmission {
         {
             self.revoke(caller);
         }
+
         match &mut self.state {
             State::Revoked(kept) => kept.revocation_expired().await,
             State::Admitted(upstream) | State::Reusing(Outgoing { upstream, .. }) => {
@@ -223,6 +231,7 @@ impl PeerAdmission {
             }
             State::Standing(_) | State::Readmitted(_) | State::Spent => {}
         }
+
         self.state = State::Spent;
     }
 

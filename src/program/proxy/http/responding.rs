@@ -94,12 +94,14 @@ impl Responder<'_> {
             headers::is_last_response(&response) || sent.outgoing.upstream.peer_protocol() == Some(Protocol::Tcp);
         let is_upload_rejected = is_early && is_closed_by_app(&sent, &response);
         let stage = if headers::is_event_stream(response.headers()) { Stage::EventStream } else { Stage::Body };
+
         headers::prepare_response(&mut response);
         let is_reusable = !is_early && !is_last && sent.version == Version::HTTP_11;
         let should_reconnect = self.should_reconnect(&sent, is_reusable);
         if should_reconnect && !is_upload_rejected && !exchange.is_request_received() {
             Box::pin(exchange.await_request(UPLOAD_WAIT)).await;
         }
+
         // `Connection: close` makes curl and Node.js stop an upload, and report success. Only the app may ask for that.
         if is_upload_rejected || should_reconnect && exchange.is_request_received() {
             headers::announce_close(response.headers_mut());
@@ -107,6 +109,7 @@ impl Responder<'_> {
         if is_upload_rejected && matches!(self.origin, Origin::Replica) {
             headers::announce_close_by_app(response.headers_mut());
         }
+
         let mut response = response.map(Relayed::new);
         response.body_mut().send_to(self.client);
         let download = response.body().progress();
@@ -122,6 +125,7 @@ impl Responder<'_> {
             }
             return After::End(Ending::Reset);
         }
+
         if is_early {
             let upload = exchange.finish_upload().await;
             // The response came first, so it does not show that the app has read the rest.
@@ -137,6 +141,7 @@ impl Responder<'_> {
                 }
             };
         }
+
         if is_reusable && !sent.outgoing.upstream.socket.is_half_closed() {
             source.keep(sent.outgoing);
         }
@@ -177,6 +182,7 @@ impl Responder<'_> {
     /// Ends a request that was sent, but got no response from the app.
     pub(super) fn end_without_response(&self, sent: &Sent, interruption: Interruption, reply: Reply) -> After {
         self.abort(sent, &interruption, Stage::Head);
+
         let server = &sent.outgoing.upstream.socket;
         let is_silent = sent.outgoing.wire.message_began().is_none();
         let close = if server.fault_before_fin().is_some() { Close::Reset } else { Close::Fin };
@@ -224,6 +230,7 @@ impl Responder<'_> {
         ) {
             upstream.admission.note_unanswered_input(clock::now());
         }
+
         let Interruption::Cut(cut) = interruption else { return };
         let event = if stage == Stage::EventStream { Event::StreamClosed } else { Event::RequestCut };
         self.router.log.error(event, upstream.socket.address, cut, Some(self.client.socket.address));

@@ -87,6 +87,7 @@ pub(super) fn own(cause: Cause) -> Response {
             StatusCode::SERVICE_UNAVAILABLE
         }
     };
+
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
     headers.insert(headers::ERROR, HeaderValue::from_static(cause.as_str()));

@@ -81,6 +81,7 @@ impl Sender<'_> {
         let mut backoff = Backoff::new(MIN_PAUSE);
         let mut first_unsent_at = None;
         let mut request = request.map(Relayed::new);
+
         loop {
             let outgoing = self.source.take(self.router, self.port, &self.client.socket, since).await?;
             let mut sent = Sent {
@@ -94,12 +95,14 @@ impl Sender<'_> {
                 Attempt::Written(head) => return Ok((sent, head)),
                 Attempt::Unsent(request) => request,
             };
+
             // The request may have been held for longer than this before.
             let now = clock::now();
             if now.since(*first_unsent_at.get_or_insert(now)) >= self.router.context.hold.handover {
                 let error = "the app closes each connection, or sends data, before the request: is it an HTTP server?";
                 return Err(Failure::new(Cause::AppUnavailable, sent.outgoing.upstream.socket.address, error));
             }
+
             let history = sent.outgoing.history;
             self.source.retry(sent.outgoing);
             if history == History::New {
@@ -117,11 +120,13 @@ async fn attempt(sent: &mut Sent, mut request: Request<Relayed>, client: &Wire) 
     if outgoing.sender.is_closed() || !is_close_passed_on && outgoing.upstream.socket.has_input() {
         return Attempt::Unsent(request);
     }
+
     request.headers_mut().insert(headers::TOKEN, outgoing.token.clone());
     request.body_mut().send_to(&outgoing.wire);
     outgoing.wire.expect_message();
     outgoing.wire.begin_output();
     let response = outgoing.sender.try_send_request(request);
+
     let exchange = sent.exchange(client);
     let mut err = tokio::select! {
         biased;
@@ -131,6 +136,7 @@ async fn attempt(sent: &mut Sent, mut request: Request<Relayed>, client: &Wire) 
         },
         interruption = exchange.interruption(Stage::Head) => return Attempt::Written(Err(interruption)),
     };
+
     // hyper returns a request only if it has written none of it.
     match err.take_message() {
         Some(request) => {

@@ -46,6 +46,7 @@ impl Session<'_> {
                 break ending;
             }
         };
+
         // A step-down must not wait for a client that is slow to read the rest.
         drop(self.source);
         let client = self.client;
@@ -132,18 +133,24 @@ impl Session<'_> {
         if let Err(err) = headers::validate(&request) {
             return responder.fail(&Failure::bad_request(port, err), reply);
         }
+
         let client_address = match &self.origin {
             Origin::Client { address, .. } => Some(address),
             Origin::Replica => None,
         };
         headers::prepare_request(&mut request, client_address, router.context.settings.forwarded_for);
         let may_upgrade = request.headers().contains_key(UPGRADE);
+
         let sender = Sender { router, client, port, source: &mut self.source };
         let (sent, head) = match sender.send(request).await {
             Ok(sent) => sent,
             Err(failure) => return responder.fail(&failure, reply),
         };
-        if let Some(close) = head.as_ref().ok().filter(|_| sent.is_answered_by_replica()).and_then(Close::reported_in) {
+
+        if let Ok(response) = &head
+            && sent.is_answered_by_replica()
+            && let Some(close) = Close::reported_in(response)
+        {
             return responder.pass_on_close(&sent.lost("the app has closed a reused connection"), close, reply);
         }
         match head {

@@ -88,6 +88,7 @@ impl Calls {
         if from == Side::Client && matches!(head.kind(), kind::HEADERS | kind::DATA) {
             call.last_input = now;
         }
+
         // A gRPC server sends only trailers at a call's deadline, while the handler runs on.
         if from == Side::App && head.ends_stream() && call.response == Progress::BeforeBody {
             self.last_abandoned = Some(now);
@@ -95,6 +96,7 @@ impl Calls {
         if head.ends_stream() {
             *call.progress_of(from) = Progress::Complete;
         }
+
         let is_answered = call.response == Progress::Complete;
         let is_reset = head.kind() == kind::RST_STREAM;
         if is_reset && !is_answered {

@@ -126,6 +126,7 @@ impl Reader {
         if self.position == Position::FirstHead && !head.is_initial_settings() {
             return Err(Unfollowable::OtherProtocol);
         }
+
         let is_in_block = self.position == Position::ContinuationHead;
         let is_valid = match head.kind() {
             kind::CONTINUATION => is_in_block && head.stream() == self.first.stream(),
@@ -136,6 +137,7 @@ impl Reader {
         if !is_valid {
             return Err(Unfollowable::InvalidFrame(head.kind()));
         }
+
         if !is_in_block {
             self.first = head;
         }

@@ -203,7 +203,8 @@ impl Tracker {
     /// Returns the time since which the client has waited for the app's SETTINGS. A gRPC client sends its call only
     /// after those, and fails it if the connection ends first, so the wait counts as an open call.
     fn awaits_settings_since(&self) -> Option<Moment> {
-        self.preface_at.filter(|_| self.is_following && !self.has_app_closed && self.app.reader.awaits_settings())
+        let is_waiting = self.is_following && !self.has_app_closed && self.app.reader.awaits_settings();
+        if is_waiting { self.preface_at } else { None }
     }
 
     /// Returns true if the app has pushed a stream, which does not count as a call.

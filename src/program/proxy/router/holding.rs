@@ -61,6 +61,7 @@ impl Router {
         let position = queue.join();
         let waiting = WaitingClient::new(client, since);
         let is_abandoned = || waiting.has_abandoned(port.protocol, &position);
+
         let left = async {
             client.closed().await;
             while !is_abandoned() {
@@ -74,9 +75,14 @@ impl Router {
             never = self.log_long_hold(queue, client, since) => match never {},
             upstream = self.await_admission(port, queue, &position) => Some(upstream),
         };
+
+        if let Some(upstream) = admitted
+            && !is_abandoned()
+        {
+            return Ok(upstream);
+        }
         // The log keeps the error that made the client wait.
-        let gone = || Failure { cause: Cause::ClientGone, ..queue.last_failure() };
-        admitted.filter(|_| !is_abandoned()).ok_or_else(gone)
+        Err(Failure { cause: Cause::ClientGone, ..queue.last_failure() })
     }
 
     async fn log_long_hold(&self, queue: &Queue, client: &Socket, since: Moment) -> Infallible {

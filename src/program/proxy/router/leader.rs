@@ -24,14 +24,17 @@ impl Router {
             let (leadership, now) = watch.snapshot();
             let is_free = leadership.belief(now).is_none() && leadership.holder(now).is_none();
             self.free_since.update(|since| is_free.then(|| since.unwrap_or(now)));
+
             let own = leadership.belief.as_ref().map(|belief| belief.token);
             let other = leadership.holder.as_ref().map(|holder| self.peer_of(holder));
             let token = own.or(other.as_ref().and_then(|other| other.token)).unwrap_or_default();
             self.latest_token.send_if_modified(|latest| std::mem::replace(latest, token) != token);
+
             if own.is_none() && self.leader.borrow().own.is_some() {
                 self.led_until.set(Some(clock::now()));
             }
             self.draining_since.update(|since| leadership.draining.then(|| since.unwrap_or_else(clock::now)));
+
             let leader = Leader { own, other };
             if *self.leader.borrow() != leader {
                 if let Some(other) = &leader.other
@@ -42,6 +45,7 @@ impl Router {
                 self.leader.send_replace(leader);
                 backoff.reset();
             }
+
             let check_due = async {
                 while self.held.get() == 0 {
                     self.request_held.notified().await;

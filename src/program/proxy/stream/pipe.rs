@@ -50,6 +50,7 @@ impl<'a> Pipe<'a> {
             Allowance::Unlimited => usize::MAX,
             Allowance::Bytes(left) => left,
         };
+
         loop {
             self.flush().await?;
             let chunk = tokio::select! {
@@ -60,6 +61,7 @@ impl<'a> Pipe<'a> {
                     continue;
                 }
             };
+
             if chunk.is_empty() {
                 self.monitor.end(self.sender);
                 // A FIN would hide the unsent bytes, which a later reset would then discard. It cannot overtake them
@@ -68,6 +70,7 @@ impl<'a> Pipe<'a> {
                 self.to.half_close();
                 return Ok(());
             }
+
             if let Allowance::Bytes(left) = self.allowance.get() {
                 self.allowance.set(Allowance::Bytes(left - chunk.len()));
             }

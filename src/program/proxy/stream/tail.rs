@@ -42,6 +42,7 @@ impl Tail {
                 client.half_close();
             }
         };
+
         // A client may not read until it has written. Its input after the close would get a reset, at which HTTP/2
         // clients give up responses that they have not read yet.
         let delivered = async {
@@ -55,6 +56,7 @@ impl Tail {
                 () = async { client.discard_input().await; pending().await } => {}
             }
         };
+
         let stopped = async {
             accepted.reached(Phase::Draining).await;
             sleep(LINGER_AT_STOP).await;
@@ -62,6 +64,7 @@ impl Tail {
                 sleep(LINGER_AT_STOP).await;
             }
         };
+
         let waited = tokio::select! {
             biased;
             waited = delivery::wait(client, Output::Complete, delivered) => waited,

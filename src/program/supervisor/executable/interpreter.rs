@@ -47,7 +47,9 @@ fn of_script(line: &[u8], search: Option<&OsStr>) -> Option<Missing> {
     let start = line.iter().position(|byte| !is_blank(byte))?;
     let end = line.iter().rposition(|byte| !is_blank(byte))?;
     let mut parts = line[start..=end].splitn(2, is_blank);
-    let (name, argument) = (parts.next()?, parts.next().unwrap_or_default().trim_ascii_start());
+    let name = parts.next()?;
+    let argument = parts.next().unwrap_or_default().trim_ascii_start();
+
     let has_return = line.ends_with(b"\r");
     let is_found = if !exists(name) {
         false
@@ -58,6 +60,7 @@ fn of_script(line: &[u8], search: Option<&OsStr>) -> Option<Missing> {
         // No shell accepts a carriage return as an option.
         !(has_return && name.ends_with(b"sh"))
     };
+
     match (is_found, has_return) {
         (true, _) => None,
         (false, true) => Some(Missing::LineEnds),
@@ -78,7 +81,9 @@ fn loader(head: &[u8]) -> Option<&[u8]> {
     if !head.starts_with(b"\x7fELF\x02\x01") || number(0x12, 2)? != MACHINE {
         return None;
     }
-    let (first, size, count) = (offset(0x20)?, number(0x36, 2)?, number(0x38, 2)?);
+    let first = offset(0x20)?;
+    let size = number(0x36, 2)?;
+    let count = number(0x38, 2)?;
     let headers = (0..count).filter_map(|index| first.checked_add(usize::try_from(index * size).ok()?));
     let header = headers.into_iter().find(|header| number(*header, 4) == Some(INTERPRETER))?;
     let start = offset(header.checked_add(8)?)?;

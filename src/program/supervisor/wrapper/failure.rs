@@ -57,6 +57,7 @@ impl Wrapper {
     async fn await_successor(&mut self) -> io::Result<bool> {
         let gives_up_at = clock::now() + self.plan.ttl;
         let mut check_at = clock::now();
+
         while !self.is_election_over {
             let (leadership, now) = self.watch.snapshot();
             // Until the release reaches the nodes, a lock check may still find this replica's own key.
@@ -67,6 +68,7 @@ impl Wrapper {
                 info!(waited_ms = millis(self.plan.ttl), "exiting without a successor");
                 break;
             }
+
             if check_at <= now {
                 self.request(Request::Check).await;
                 check_at = now + CHECK_EVERY;

@@ -27,8 +27,11 @@ impl Wrapper {
     /// Waits for the next leadership and returns its token. Breaks with an exit code if the election has ended, or if
     /// the wait for another holder or for a quorum has timed out.
     pub(super) async fn next_leadership(&mut self) -> io::Result<ControlFlow<u8, Token>> {
-        let (mut held_since, mut unavailable_since, mut first_until) = (None, None, None);
+        let mut held_since = None;
+        let mut unavailable_since = None;
+        let mut first_until = None;
         let mut may_have_left_key = self.watch.leadership().last_step_down.is_some();
+
         loop {
             if self.is_election_over {
                 return Ok(ControlFlow::Break(ExitCode::Success.code()));
@@ -37,10 +40,12 @@ impl Wrapper {
             if let Some(token) = leadership.work {
                 return Ok(ControlFlow::Continue(token));
             }
+
             let Some(limit) = self.plan.work.once.wait_at_most else {
                 self.idle(None).await?;
                 continue;
             };
+
             let mut gives_up_at = None;
             if let Some(holder) = leadership.holder(now) {
                 unavailable_since = None;
@@ -49,6 +54,7 @@ impl Wrapper {
                 let may_be_own = may_have_left_key && holder.owner.identity() == Some(self.plan.identity.as_str());
                 let limit = if may_be_own { limit.max(leadership.quarantine) } else { limit };
                 let at = *held_since.get_or_insert(now) + limit;
+
                 // A Lease outlives its holder, and every new process would mistake it for a live one. Only an extend
                 // proves that the holder is alive.
                 let has_extended = holder.until > *first_until.get_or_insert(holder.until) + EXPIRY_JITTER;
@@ -61,8 +67,10 @@ impl Wrapper {
                 gives_up_at = is_alive.then_some(at);
             } else if let NoLeader::NoQuorum(reason) = leadership.no_leader(now) {
                 if leadership.phase != State::Starting && leadership.reachable() < leadership.quorum {
-                    (held_since, may_have_left_key) = (None, true);
+                    held_since = None;
+                    may_have_left_key = true;
                 }
+
                 // The job's interval is longer than --keep-for, so waiting that long does not pile up processes.
                 let limit = limit.max(self.plan.work.once.keep_for.unwrap_or_default());
                 let at = *unavailable_since.get_or_insert(now) + limit.max(leadership.quarantine * MIN_QUARANTINES);
@@ -74,6 +82,7 @@ impl Wrapper {
             } else {
                 unavailable_since = None;
             }
+
             self.idle(gives_up_at).await?;
         }
     }
@@ -83,7 +92,11 @@ impl Wrapper {
     pub(super) async fn keep_lock(&mut self, token: Token, began: Moment, code: u8) -> io::Result<()> {
         let Once { keep_for, keeps_after_failure, .. } = self.plan.work.once;
         let is_kept = code == ExitCode::Success.code() || keeps_after_failure;
-        let left = keep_for.filter(|_| is_kept).map_or(Duration::ZERO, |time| (began + time).since(clock::now()));
+        if !is_kept {
+            return Ok(());
+        }
+
+        let left = keep_for.map_or(Duration::ZERO, |time| (began + time).since(clock::now()));
         if left.is_zero() {
             return Ok(());
         }

@@ -43,6 +43,7 @@ impl Wrapper {
         let Some(deadline) = self.phase(token, began).deadline() else {
             return Ok(ChildOutcome { was_stopped: true, ..end });
         };
+
         log_deadline(token, deadline);
         let setup = self.setup(role, self.stop_times(role, deadline, began));
         let mut child = match self.start(token, role, program, &setup) {
@@ -52,6 +53,7 @@ impl Wrapper {
                 return Ok(ChildOutcome { status: Some(CANNOT_RUN), ..end });
             }
         };
+
         let mut kill_at: Option<Moment> = None;
         let mut foreground = None;
         let mut cgroup_check = std::pin::pin!(warn_of_cgroup_escape(token));
@@ -60,6 +62,7 @@ impl Wrapper {
             let wake_at = self.update_watchdog(token, role, began, &mut child, &mut kill_at);
             end.was_stopped |= kill_at.is_some() && end.status.is_none();
             self.timer.arm(wake_at)?;
+
             tokio::select! {
                 biased;
                 report = child.next_report() => match report {
@@ -94,6 +97,7 @@ impl Wrapper {
                 }
             }
         }
+
         end.ran = clock::now().since(began);
         debug!(token, program = role.as_str(), elapsed_ms = millis(end.ran), "program and descendants are gone");
         Ok(end)
@@ -103,7 +107,8 @@ impl Wrapper {
         let mut environment = self.plan.environment.clone();
         environment.set("REDLEADER_TOKEN", token.to_string());
         // A hook must not consume CMD's standard input.
-        let (stdin, dev_null) = (io::stdin(), File::open("/dev/null")?);
+        let stdin = io::stdin();
+        let dev_null = File::open("/dev/null")?;
         let stdin = if role == Role::Main { stdin.as_fd() } else { dev_null.as_fd() };
         let pending_release =
             self.plan.release_settings.clone().map(|environment| PendingRelease { environment, token });
@@ -179,7 +184,9 @@ impl Wrapper {
                 let cooldown = self.restarts.pause(MAX_PAUSE);
                 self.request(Request::Resign { reason: StepDown::ChildExited, cooldown }).await;
             }
-        } else if let Some(foreground) = foreground.take_if(|_| is_interrupted || is_suspended_by(SIGTSTP)) {
+        } else if (is_interrupted || is_suspended_by(SIGTSTP))
+            && let Some(foreground) = foreground.take()
+        {
             foreground.return_with(if is_interrupted { SIGINT } else { SIGTSTP });
         }
     }
@@ -202,6 +209,7 @@ impl Wrapper {
             LeadershipPhase::SteppingDown { deadline, .. } => deadline,
             LeadershipPhase::Over { .. } => now + plan.slack().max(Duration::from_millis(1)),
         };
+
         if let Some(deadline) = phase.deadline() {
             let times = self.stop_times(role, deadline, began);
             if child.times() != times {
@@ -210,6 +218,7 @@ impl Wrapper {
                 child.set_times(times);
             }
         }
+
         // An app that has failed a check would not answer its requests anyway.
         let failed = self.health.failure_in(token);
         let is_draining = failed.is_none() && self.gate.as_ref().is_some_and(|gate| !gate.is_drained());
@@ -224,6 +233,7 @@ impl Wrapper {
         };
         // This filter removes nothing outside of mutation tests.
         let kill_at = kill_at.filter(|(reason, _)| !plan.mutant_delays_stop(*reason));
+
         if let Some((reason, kill_at)) = kill_at
             && last_kill_at.is_none_or(|last| kill_at < last && matches!(phase, LeadershipPhase::Over { .. }))
         {
@@ -239,6 +249,7 @@ impl Wrapper {
                 "stopping program"
             );
         }
+
         // Wait at least a millisecond, so that a time in the past does not cause a busy loop.
         next.min(child.hung_at(plan)).max(now + Duration::from_millis(1))
     }
@@ -253,6 +264,7 @@ impl Wrapper {
     ) {
         let elapsed_ms = millis(clock::now().since(began));
         let program = role.as_str();
+
         match report {
             Report::Started(pid) => {
                 info!(token, program, pid, boot_ms = clock::now().as_millis(), "program started");
