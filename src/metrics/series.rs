@@ -17,6 +17,7 @@ pub(super) fn drop_rare_buckets(families: &mut [MetricFamily]) {
         } else {
             continue;
         };
+
         for metric in family.mut_metric().iter_mut().filter(|metric| !has_label(metric, with_buckets)) {
             // If an application enables the feature `protobuf`, the getter returns a wrapper around the histogram.
             let mut histogram = Histogram::clone(metric.get_histogram());

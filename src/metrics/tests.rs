@@ -1,7 +1,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::counts::{COMMAND_DURATIONS, EXTEND_DURATIONS};
 use super::*;
-use redleader_core::leadership::{Holder, Vote};
+use crate::wall_clock;
+use redleader_core::event::{AcquireOutcome, ExtendOutcome, ReleaseOutcome, StepDown};
+use redleader_core::leadership::{Belief, Holder, NodeView, State, Vote};
 use redleader_core::name::Replica;
 use redleader_core::name::{Identity, Owner};
 
