@@ -98,22 +98,26 @@ impl Future for Alarm {
         if self.at <= clock::now() {
             return Poll::Ready(());
         }
+
         let mut waiting = lock(&self.alarms.waiting);
-        if let Some(key) = self.key
-            && key.0 <= self.at
+        if let Some(key @ (registered_for, _)) = self.key
+            && registered_for <= self.at
             && let Some(waker) = waiting.wakers.get_mut(&key)
         {
             waker.clone_from(cx.waker());
             return Poll::Pending;
         }
+
         if let Some(key) = self.key {
             waiting.wakers.remove(&key);
         }
+
         waiting.number += 1;
         let key = (self.at, waiting.number);
         waiting.wakers.insert(key, cx.waker().clone());
         self.alarms.arm(&mut waiting);
         drop(waiting);
+
         self.key = Some(key);
         Poll::Pending
     }

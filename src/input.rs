@@ -100,6 +100,7 @@ pub fn read(path: &Path, limit: u64) -> Result<Vec<u8>, ReadError> {
     let nonblocking = i32::try_from(OFlags::NONBLOCK.bits()).expect("O_NONBLOCK fits in an i32");
     let file = OpenOptions::new().read(true).custom_flags(nonblocking).open(path);
     let file = file.map_err(|error| ReadError::open(path, error))?;
+
     let metadata = file.metadata()?;
     if metadata.is_dir() {
         return Err(io::Error::from(ErrorKind::IsADirectory).into());
@@ -107,6 +108,7 @@ pub fn read(path: &Path, limit: u64) -> Result<Vec<u8>, ReadError> {
     if metadata.is_file() && metadata.len() > limit {
         return Err(ReadError::TooLarge { limit });
     }
+
     let deadline = clock::now() + MAX_PIPE_WAIT;
     let mut bytes = Vec::new();
     let mut rest = (&file).take(limit + 1);
@@ -116,6 +118,7 @@ pub fn read(path: &Path, limit: u64) -> Result<Vec<u8>, ReadError> {
         }
         wait_for_more(&file, deadline.since(clock::now()))?;
     }
+
     if bytes.len() as u64 > limit {
         return Err(ReadError::TooLarge { limit });
     }
@@ -213,8 +216,12 @@ pub fn password(text: &str) -> &str {
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, ReadError> {
     let (pairs, rest) = bytes.as_chunks::<2>();
-    let text = String::from_utf16(&pairs.iter().map(|pair| unit(*pair)).collect::<Vec<u16>>());
-    text.ok().filter(|_| rest.is_empty()).ok_or(ReadError::Utf16)
+    if !rest.is_empty() {
+        return Err(ReadError::Utf16);
+    }
+
+    let units: Vec<u16> = pairs.iter().map(|pair| unit(*pair)).collect();
+    String::from_utf16(&units).map_err(|_| ReadError::Utf16)
 }
 
 /// Strips leading byte order marks. Concatenated files can have more than one.

@@ -19,6 +19,7 @@ use tokio::signal::unix::{SignalKind, signal};
 fn main() {
     #[cfg(redleader_mutants)]
     cli::enable_mutant();
+
     let code = match cli::parse() {
         Ok(cli) => {
             // `run` logs unknown environment variables itself, and its helper processes must not repeat the warning.
@@ -34,6 +35,7 @@ fn main() {
             print(&Lines::built_in(&stop.text), stream, stop.code)
         }
     };
+
     kill_plugins();
     log::finish();
     // Exit without waiting for other threads, because one of them may hang in a DNS lookup.

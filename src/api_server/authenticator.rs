@@ -86,7 +86,7 @@ impl Authenticator {
     }
 
     fn source(&self, is_fallback: bool) -> &Source {
-        self.fallback.as_ref().filter(|_| is_fallback).unwrap_or(&self.preferred)
+        if is_fallback && let Some(fallback) = &self.fallback { fallback } else { &self.preferred }
     }
 
     fn plugin_of(&self, is_fallback: bool) -> Option<&Plugin> {

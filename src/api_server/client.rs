@@ -141,10 +141,12 @@ impl Api {
     ) -> Result<T, Failure> {
         let mut request = request.map_err(|err| Failure::new(Code::Other, err.to_string()))?;
         let name = format!("{} {}", request.method().as_str().to_lowercase(), request.uri().path());
+
         let query = request.uri().query().map(|query| query.trim_matches('&')).filter(|query| !query.is_empty());
         let query = query.map(|query| format!("{query}&")).unwrap_or_default();
         let uri = format!("{}?{query}timeout={}", request.uri().path(), Short(self.server_limit));
         *request.uri_mut() = parse(&name, &uri)?;
+
         let connection = *self.reconnects.borrow();
         let exchange = async {
             let response = self.send(&name, request).await?;
@@ -155,6 +157,7 @@ impl Api {
                 .map_err(|err| Failure::new(Code::Other, format!("{name}: not the expected object: {err}")))
         };
         let result = self.limited(&name, exchange).await;
+
         match result.as_ref().map_err(|failure| failure.code) {
             Err(Code::Timeout) => self.reconnect(connection),
             // A new connection may reach another API server, and uses the current CA. Watches have their own.
@@ -183,20 +186,22 @@ impl Api {
         let authenticator = &self.access.authenticator;
         let presented = self.credential(name).await?;
         let mut sent = self.send_once(name, request.clone(), &presented).await;
+
         if sent.as_ref().is_err_and(|failure| is_rejection(failure, &presented)) {
             self.reconnect(connection);
             authenticator.rejected(&presented, self.plugin_wait()).await;
             let presented = self.credential(name).await?;
             sent = self.send_once(name, request, &presented).await.map_err(|failure| {
                 let problem = authenticator.plugin().and_then(|plugin| plugin.problem());
-                match problem.filter(|_| is_rejection(&failure, &presented)) {
-                    Some(problem) => {
+                match problem {
+                    Some(problem) if is_rejection(&failure, &presented) => {
                         Failure::new(failure.code, format!("{failure}; {problem}")).with_detail(Detail::Plugin)
                     }
-                    None => failure,
+                    Some(_) | None => failure,
                 }
             });
         }
+
         match &sent {
             Err(failure) if failure.code == Code::Unauthorized => {
                 // Warn once for all publishers.
@@ -231,15 +236,18 @@ impl Api {
         let credential = &presented.credential;
         request.headers_mut().insert(ACCEPT, HeaderValue::from_static("application/json"));
         request.headers_mut().extend(credential.authorization.clone().map(|header| (AUTHORIZATION, header)));
+
         let client = self.pool.client(credential.certificate.as_ref());
         let response = client.send(request.map(Body::from)).await;
         let response =
             response.map_err(|err| Failure::of_connection(name, self.access.origin.proxy.as_deref(), &err))?;
+
         *self.date.lock().unwrap_or_else(PoisonError::into_inner) = date(response.headers());
         if response.status().is_success() {
             self.access.authenticator.accepted(presented);
             return Ok(response);
         }
+
         let (parts, body) = response.into_parts();
         // The body only explains the status, so a read error is treated as an empty body.
         let body = read(body).await.unwrap_or_default();
@@ -249,10 +257,12 @@ impl Api {
             let mut busy_until = self.busy_until.lock().unwrap_or_else(PoisonError::into_inner);
             *busy_until = busy_until.max(until);
         }
+
         let body = credential.redact(&String::from_utf8_lossy(&body));
         let failure = Failure::of_response(name, parts.status, body.as_bytes());
         // In a pod the URL is fixed, and a gateway may have replaced the server's message.
-        Err(Failure { detail: failure.detail.filter(|_| self.uses_kubeconfig()), ..failure })
+        let detail = if self.uses_kubeconfig() { failure.detail } else { None };
+        Err(Failure { detail, ..failure })
     }
 
     /// Replaces all connections, unless that has already happened since generation `connection`.
@@ -382,6 +392,7 @@ impl Lines {
             if self.rest.len() > MAX_BYTES {
                 return Err(Failure::new(Code::Other, format!("{}: a line is too long", self.name)));
             }
+
             match self.stream.next().await {
                 Some(Ok(bytes)) => self.rest.extend_from_slice(&bytes),
                 Some(Err(err)) => return Err(Failure::of_connection(&self.name, None, &err)),

@@ -24,7 +24,10 @@ impl Credential {
     /// Creates a credential from a bearer token. Returns `None` if the token is not a single line of text.
     pub(super) fn bearer(token: &str) -> Option<Self> {
         let token = user_text::trim(token);
-        Self::header(&format!("Bearer {token}")).filter(|_| !token.is_empty())
+        if token.is_empty() {
+            return None;
+        }
+        Self::header(&format!("Bearer {token}"))
     }
 
     pub(super) fn basic(username: &str, password: &str) -> Self {

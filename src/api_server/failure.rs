@@ -69,8 +69,10 @@ impl Failure {
                 texts.push(text);
             }
         }
+
         let proxy = proxy.map(|proxy| format!(" through the proxy {proxy}")).unwrap_or_default();
         let text = format!("{request}{proxy}: {}", texts.join(": "));
+
         match chain(error).find_map(|error| error.downcast_ref::<rustls::Error>()) {
             Some(rustls::Error::AlertReceived(_)) => Self::new(Code::Tls, text).with_detail(Detail::TlsAlert),
             Some(rustls::Error::InvalidCertificate(problem)) => Self::new(Code::Tls, text + limitation(problem)),

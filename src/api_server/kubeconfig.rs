@@ -77,6 +77,7 @@ fn open(merged: &Merged, context: &Context, options: &Options, source: &str) -> 
     let server = cluster.value.server.get().ok_or_else(|| SettingError::NoServer(name.to_owned()))?;
     let server = Address::server(server, &mut warnings)?;
     let mut config = Config::new(server.uri.clone());
+
     let mut shown_proxy = options.proxy.as_ref().map(|proxy| proxy.to_string().trim_end_matches('/').to_owned());
     config.proxy_url = options.proxy.clone();
     if options.proxy.is_none()
@@ -85,11 +86,14 @@ fn open(merged: &Merged, context: &Context, options: &Options, source: &str) -> 
         shown_proxy = Some(proxy.shown());
         config.proxy_url = Some(proxy.uri);
     }
+
     let ca = if server.is_tls() { set_trust(&mut config, cluster, &mut warnings)? } else { None };
 
     let anonymous = Defined::default();
     let user = merged.users.get(context.user.or_empty());
-    if let Some(name) = context.user.get().filter(|_| user.is_none()) {
+    if user.is_none()
+        && let Some(name) = context.user.get()
+    {
         warnings.push(format!("there is no user `{name}`, so no credentials are sent"));
     }
     let mut user = UserLoader {
@@ -124,6 +128,7 @@ fn set_trust(
 ) -> Result<Option<Vec<u8>>, SettingError> {
     let Cluster { certificate_authority: file, certificate_authority_data: data, .. } = &cluster.value;
     let ca = cluster.content("certificate-authority", data, file, warnings)?;
+
     config.tls_server_name = cluster.value.tls_server_name.owned();
     config.accept_invalid_certs = cluster.value.insecure_skip_tls_verify == Some(true);
     if config.accept_invalid_certs {

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
 use k8s_openapi::jiff::Timestamp;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -51,6 +51,9 @@ const MAX_WATCH_LAG: Duration = Duration::from_secs(2);
 /// The number of polls between two restarts of a lagging watch.
 const POLLS_PER_RESTART: u32 = 15;
 
+/// The value from which a token annotation counts as corrupt.
+const TOKEN_LIMIT: u64 = 1 << 52;
+
 /// The Lease that stores the lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseLock {
@@ -84,10 +87,15 @@ impl LeaseLock {
     /// # Errors
     /// Fails if a name is invalid, or if the default namespace is needed and unknown.
     pub fn parse(text: &str, cluster: Cluster) -> Result<Self, LeaseNameError> {
-        let (namespace, name) = text.split_once('/').map_or((None, text), |(namespace, name)| (Some(namespace), name));
-        if !namespace.into_iter().chain([name]).all(is_object_name) {
+        let (namespace, name) = match text.split_once('/') {
+            Some((namespace, name)) => (Some(namespace), name),
+            None => (None, text),
+        };
+        let is_valid = namespace.is_none_or(is_object_name) && is_object_name(name);
+        if !is_valid {
             return Err(LeaseNameError::Form);
         }
+
         let is_namespace_given = namespace.is_some();
         let namespace = match namespace {
             Some(namespace) => namespace.to_owned(),
@@ -96,6 +104,7 @@ impl LeaseLock {
         if !is_object_name(&namespace) {
             return Err(LeaseNameError::DefaultNamespace);
         }
+
         Ok(Self { namespace, name: name.to_owned(), cluster, is_namespace_given })
     }
 
@@ -120,16 +129,12 @@ impl LeaseLock {
     /// Fails with a [`ConnectError`] if the API client cannot be set up.
     pub fn connect(&self, timing: &Timing) -> io::Result<CasNode> {
         // The client must time out before the election does, so that it drops connections that may be dead.
-        let api = Api::connect(&self.cluster).map_err(io::Error::other)?.for_lock(timing.round_timeout() * 9 / 10);
-        Ok(CasNode::new(
-            Arc::new(LeaseStore {
-                api,
-                lease: self.clone(),
-                answered: watch::Sender::new(0),
-                watched: AtomicU64::new(0),
-            }),
-            timing,
-        ))
+        let request_timeout = timing.round_timeout() * 9 / 10;
+        let api = Api::connect(&self.cluster).map_err(io::Error::other)?.for_lock(request_timeout);
+
+        let store =
+            LeaseStore { api, lease: self.clone(), answered: watch::Sender::new(0), watched: AtomicU64::new(0) };
+        Ok(CasNode::new(Arc::new(store), timing))
     }
 
     /// Describes the missing RBAC permissions and the rules that grant them in one line. Returns `None` if none is
@@ -150,20 +155,23 @@ impl LeaseLock {
         let leases = api.objects::<Lease>(Some(&self.namespace)).dry_run();
         let holder = Some(Owner::found("redleader-doctor"));
         let entry = Entry { holder, duration: DEFAULT_DURATION, token: 1, renewed_us: unix_us(wall_clock::now()) };
-        let mut conflicts = 0;
+
+        let mut is_retry = false;
         loop {
-            let (found, began) = (leases.find(&self.name).await?, clock::now());
+            let found = leases.find(&self.name).await?;
+            let began = clock::now();
             let written = match found {
                 None => leases.create(&self.new_object(&entry)).await,
                 Some(object) => leases.replace(&self.name, &with_entry(object, &entry)).await,
             };
+
             match written {
                 Err(failure) if failure.code != Code::Conflict => return Err(failure),
                 Ok(written) if entry_of(&written).is_ok_and(|written| written != entry) => {
                     return Err(Failure::new(Code::Other, Cause::Altered.cause()));
                 }
                 // The leader has extended meanwhile. If that keeps happening, the duration shows that writes are slow.
-                Err(_) if conflicts == 0 => conflicts += 1,
+                Err(_) if !is_retry => is_retry = true,
                 Ok(_) | Err(_) => return Ok(clock::now().since(began)),
             }
         }
@@ -175,47 +183,49 @@ impl LeaseLock {
         let leases = || api.objects::<Lease>(Some(&self.namespace));
         // If the Lease is deleted just now, this starts the same quarantine as a replica would.
         let marker = self.new_object(&Entry::marker(quarantine, 0, unix_us(wall_clock::now())));
-        leases().dry_run().create::<Value>(&marker).await.err().filter(|failure| failure.code == Code::Conflict)?;
-        leases().create::<Value>(&marker).await.err().filter(|failure| failure.code == Code::Server)
+
+        let dry_run_failure = leases().dry_run().create::<Value>(&marker).await.err()?;
+        let exists = dry_run_failure.code == Code::Conflict;
+        if !exists {
+            return None;
+        }
+
+        let failure = leases().create::<Value>(&marker).await.err()?;
+        (failure.code == Code::Server).then_some(failure)
     }
 
     fn new_object(&self, entry: &Entry) -> Value {
-        with_entry(
-            json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": self.name}}),
-            entry,
-        )
+        let empty = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": self.name}});
+        with_entry(empty, entry)
     }
 }
 
+/// The store of the CAS backend for one Lease.
 struct LeaseStore {
     api: Api,
     lease: LeaseLock,
-    /// The `resourceVersion` of the latest response, and of the latest watch event.
+    /// The `resourceVersion` of the latest response.
     answered: watch::Sender<u64>,
+    /// The highest `resourceVersion` of any watch event.
     watched: AtomicU64,
 }
 
 impl Store for LeaseStore {
     fn call(self: Arc<Self>, call: Call) -> Job<Called> {
-        Box::pin(async move { Ok((self.send(call).await?, self.time_us())) })
+        Box::pin(async move {
+            let response = self.send(call).await?;
+            Ok((response, self.time_us()))
+        })
     }
 
     fn watch(self: Arc<Self>, changes: mpsc::Sender<Change>) -> Job<()> {
         Box::pin(async move {
-            let note = |object: Option<Value>, previous: Option<Value>| {
-                let version = object.as_ref().map(resource_version);
-                self.watched.fetch_max(version.unwrap_or(0), Ordering::Relaxed);
-                // Skip outdated events, and a Lease that cannot be used as a lock. The next call reports the error.
-                if version.is_none_or(|version| version >= *self.answered.borrow())
-                    && let Ok(stored) = object.map(read).transpose()
-                {
-                    let previous = previous.and_then(|previous| read(previous).ok());
-                    let _ = changes.try_send(Change { previous, stored });
-                }
+            let on_change = |object: Option<Value>, previous: Option<Value>| {
+                self.forward_watch_event(object, previous, &changes);
                 Ok(())
             };
             let leases = self.leases();
-            let watch = keep_watching(&self.api, &leases, &self.lease.name, note);
+            let watch = keep_watching(&self.api, &leases, &self.lease.name, on_change);
             tokio::join!(watch, self.poll_while_watch_lags(&changes), self.report_permissions());
         })
     }
@@ -226,8 +236,27 @@ impl LeaseStore {
         self.api.objects::<Lease>(Some(&self.lease.namespace))
     }
 
+    /// Passes a watch event to the backend. `object` is `None` if the Lease was deleted.
+    fn forward_watch_event(&self, object: Option<Value>, previous: Option<Value>, changes: &mpsc::Sender<Change>) {
+        if let Some(object) = &object {
+            let version = resource_version(object);
+            self.watched.fetch_max(version, Ordering::Relaxed);
+            let is_outdated = version < *self.answered.borrow();
+            if is_outdated {
+                return;
+            }
+        }
+
+        // Skip a Lease that cannot be used as a lock. The next call reports the error.
+        let Ok(stored) = object.map(read).transpose() else { return };
+        let previous = previous.and_then(|previous| read(previous).ok());
+        let _ = changes.try_send(Change { previous, stored });
+    }
+
+    /// Sends a call as a GET, POST or PUT, and classifies the response.
     async fn send(&self, call: Call) -> Result<Response, BackendFailure> {
-        let (leases, name) = (self.leases(), &self.lease.name);
+        let leases = self.leases();
+        let name = &self.lease.name;
         let sent = match &call {
             Call::Read => leases.find(name).await,
             Call::Create(entry) => leases.create(&self.lease.new_object(entry)).await.map(Some),
@@ -236,6 +265,7 @@ impl LeaseStore {
                 leases.replace(name, &with_entry(object, entry)).await.map(Some)
             }
         };
+
         match sent {
             Ok(Some(object)) => {
                 self.answered.send_replace(resource_version(&object));
@@ -251,7 +281,9 @@ impl LeaseStore {
     /// Polls the Lease while the watch misses a version that a response has shown, and restarts the watch now and then.
     /// Nothing else reveals that its API server has vanished.
     async fn poll_while_watch_lags(&self, changes: &mpsc::Sender<Change>) {
-        let (mut answered, mut polls) = (self.answered.subscribe(), 0_u32);
+        let mut answered = self.answered.subscribe();
+        let mut polls = 0_u32;
+
         while answered.changed().await.is_ok() {
             let version = *answered.borrow_and_update();
             sleep(MAX_WATCH_LAG).await;
@@ -259,10 +291,13 @@ impl LeaseStore {
                 polls = 0;
                 continue;
             }
+
             if polls.is_multiple_of(POLLS_PER_RESTART) {
                 self.api.restart_watches();
             }
             polls += 1;
+
+            // A response with the Lease marks `answered` as changed, which starts the next iteration.
             if let Ok(Response::Found(stored)) = self.send(Call::Read).await {
                 let _ = changes.try_send(Change { previous: None, stored: Some(stored) });
             }
@@ -272,14 +307,14 @@ impl LeaseStore {
     /// Returns the local time in microseconds, clamped to the one-second range of the server's `Date` header.
     fn time_us(&self) -> u64 {
         let own = wall_clock::now();
-        unix_us(self.api.date().map_or(own, |date| own.clamp(date, date + Duration::from_secs(1))))
+        let Some(date) = self.api.date() else { return unix_us(own) };
+        unix_us(own.clamp(date, date + Duration::from_secs(1)))
     }
 
     /// Logs missing RBAC permissions. A missing `watch` permission would otherwise go unnoticed.
     async fn report_permissions(&self) {
-        if let Ok(Some(missing)) =
-            self.lease.missing_permissions(&self.api, &["get", "watch", "update", "create"]).await
-        {
+        let verbs = ["get", "watch", "update", "create"];
+        if let Ok(Some(missing)) = self.lease.missing_permissions(&self.api, &verbs).await {
             warn!(reason = %missing, "rights are missing: grant them in the Role; retrying meanwhile");
         }
     }
@@ -317,42 +352,51 @@ fn resource_version(object: &Value) -> u64 {
 
 /// Converts a Lease into a CAS entry and its version.
 fn read(object: Value) -> Result<Stored, BackendFailure> {
-    let (entry, metadata) = (entry_of(&object)?, &object["metadata"]);
-    let Some(uid) = metadata["uid"].as_str().filter(|_| metadata["resourceVersion"].is_string()) else {
-        return Err(BackendFailure::new(Kind::Unknown, "the Lease has no uid or no resourceVersion"));
+    let entry = entry_of(&object)?;
+
+    let metadata = &object["metadata"];
+    let uid = match metadata["uid"].as_str() {
+        Some(uid) if metadata["resourceVersion"].is_string() => uid,
+        Some(_) | None => return Err(BackendFailure::new(Kind::Unknown, "the Lease has no uid or no resourceVersion")),
     };
+
     let created = metadata["creationTimestamp"].as_str().and_then(|time| time.parse::<Timestamp>().ok());
     let is_restored = created.is_some_and(|created| entry.renewed_us < unix_us(created.into()));
     Ok(Stored { object: uid.into(), is_restored, version: object.to_string().into(), entry })
 }
 
+/// Extracts the CAS entry. Fails if the object is not a Lease, or cannot be used as a lock.
 fn entry_of(object: &Value) -> Result<Entry, BackendFailure> {
     let lease =
         Lease::deserialize(object).map_err(|err| BackendFailure::new(Kind::Unknown, format!("not a Lease: {err}")))?;
-    let (annotations, spec) = (lease.metadata.annotations.unwrap_or_default(), lease.spec.unwrap_or_default());
+    let annotations = lease.metadata.annotations.unwrap_or_default();
+    let spec = lease.spec.unwrap_or_default();
     if spec.strategy.is_some() || annotations.contains_key(LOCK) {
         return Err(BackendFailure::new(
             Kind::Exact(Cause::NoLock),
             format!("it has a strategy, or the annotation {LOCK}"),
         ));
     }
-    let seconds = spec.lease_duration_seconds.and_then(|seconds| u64::try_from(seconds).ok());
-    let holder = spec.holder_identity.filter(|holder| !holder.is_empty()).map(|holder| Owner::found(&holder));
+
+    let mut holder = spec.holder_identity.filter(|holder| !holder.is_empty()).map(|holder| Owner::found(&holder));
+    let mut renewed = spec.renew_time.map(|MicroTime(time)| time);
+    let created = lease.metadata.creation_timestamp.map(|Time(time)| time);
+
     // A release that predates the object came from a backup or a manifest, so it is no evidence about the last holder.
-    let (renewed, created) = (spec.renew_time.map(|time| time.0), lease.metadata.creation_timestamp.map(|time| time.0));
-    let is_stale_release = renewed < created && holder.as_ref().is_none_or(Owner::is_reservation);
-    let (holder, renewed) = if is_stale_release { (None, None) } else { (holder, renewed) };
-    Ok(Entry {
-        holder,
-        duration: seconds.map_or(DEFAULT_DURATION, Duration::from_secs),
-        // If the annotation is missing or corrupt, the API server's clock still keeps tokens increasing.
-        token: annotations
-            .get(TOKEN)
-            .and_then(|token| token.parse().ok())
-            .filter(|token| *token < 1 << 52)
-            .unwrap_or(0),
-        renewed_us: renewed.and_then(|time| u64::try_from(time.as_microsecond()).ok()).unwrap_or(0),
-    })
+    let is_released = holder.as_ref().is_none_or(Owner::is_reservation);
+    if is_released && renewed < created {
+        holder = None;
+        renewed = None;
+    }
+
+    // If the annotation is missing or corrupt, the API server's clock still keeps tokens increasing.
+    let token = annotations.get(TOKEN).and_then(|token| token.parse::<u64>().ok());
+    let token = token.filter(|token| *token < TOKEN_LIMIT).unwrap_or(0);
+
+    let seconds = spec.lease_duration_seconds.and_then(|seconds| u64::try_from(seconds).ok());
+    let duration = seconds.map_or(DEFAULT_DURATION, Duration::from_secs);
+    let renewed_us = renewed.and_then(|time| u64::try_from(time.as_microsecond()).ok()).unwrap_or(0);
+    Ok(Entry { holder, duration, token, renewed_us })
 }
 
 /// Writes `entry` into the Lease object, following client-go's conventions.
@@ -362,6 +406,7 @@ fn with_entry(mut object: Value, entry: &Entry) -> Value {
     let now = MicroTime(timestamp(SystemTime::UNIX_EPOCH + Duration::from_micros(entry.renewed_us)));
     let is_new = before.holder_identity.as_deref() != Some(holder);
     let is_transition = is_new && entry.holder.as_ref().is_some_and(|holder| holder.identity().is_some());
+
     let spec = &mut object["spec"];
     spec["holderIdentity"] = json!(holder);
     spec["leaseDurationSeconds"] = json!(entry.duration.as_millis().div_ceil(1000));
@@ -370,6 +415,7 @@ fn with_entry(mut object: Value, entry: &Entry) -> Value {
     if is_new {
         spec["acquireTime"] = json!(now);
     }
+
     object["metadata"]["annotations"][TOKEN] = json!(entry.token.to_string());
     object
 }

@@ -76,14 +76,17 @@ pub async fn missing_rules(api: &Api, namespace: &str, permissions: &[Permission
             missing.push(permission);
         }
     }
+    if missing.is_empty() {
+        return Ok(None);
+    }
+
     let join = |text: fn(&Permission) -> String| {
         missing.iter().map(|permission| text(permission)).collect::<Vec<_>>().join(", ")
     };
-    Ok((!missing.is_empty()).then(|| {
-        let (texts, rules) = (join(Permission::text), join(Permission::rule));
-        let subject = if api.uses_kubeconfig() { "the kubeconfig's user" } else { "the service account" };
-        format!("{subject} lacks RBAC permissions in namespace {namespace}: {texts}; add to its Role: {rules}")
-    }))
+    let texts = join(Permission::text);
+    let rules = join(Permission::rule);
+    let subject = if api.uses_kubeconfig() { "the kubeconfig's user" } else { "the service account" };
+    Ok(Some(format!("{subject} lacks RBAC permissions in namespace {namespace}: {texts}; add to its Role: {rules}")))
 }
 
 /// Returns true if the service account has `permission`. The check itself needs no extra permission.

@@ -139,6 +139,7 @@ impl Plugin {
             }),
             Err(err) => drop(report_start.send(Err(runner.command.cannot_start(err)))),
         };
+
         let thread = std::thread::Builder::new().name("credentials".to_owned()).spawn(run);
         thread.map_err(|err| self.command.cannot_start(err))?;
         started.recv().expect("the thread reports its first run")?;
@@ -173,6 +174,7 @@ impl Runner {
                     return;
                 }
             }
+
             let result = async { self.command.finish(spawned?).await }.await;
             self.record(result, clock::now().since(began));
             self.wait_until_due().await;
@@ -185,16 +187,20 @@ impl Runner {
         self.state.send_modify(|state| {
             state.is_running = false;
             state.runs += 1;
+
             match result {
                 Ok(Output { credential, expires, warning }) => {
                     debug!(plugin, elapsed_ms = clock::millis(took), "credential plugin has run");
                     if state.error.take().is_some() {
                         info!(plugin, "credential plugin works again");
                     }
-                    if let Some(warning) = warning.filter(|_| state.warning.is_none()) {
+                    if state.warning.is_none()
+                        && let Some(warning) = warning
+                    {
                         let reason = state.warning.insert(format!("the credential plugin `{plugin}` {warning}"));
                         warn!(%reason, "configuration");
                     }
+
                     let lifetime = expires.map(|at| at.duration_since(wall_clock::now()).unwrap_or_default());
                     state.schedule.succeeded(now, took, lifetime);
                     state.credential = Some(Arc::new(credential));

@@ -49,5 +49,6 @@ fn read(path: &Path) -> Result<Credential, TokenError> {
     let text = input::read_text(path, input::MAX_PASSWORD_BYTES)?;
     let token = user_text::trim(&text);
     let is_one_word = !user_text::is_quoted(token) && token.bytes().all(|byte| byte.is_ascii_graphic());
-    Credential::bearer(token).filter(|_| is_one_word).ok_or_else(|| TokenError::Form(path.to_owned()))
+    let credential = if is_one_word { Credential::bearer(token) } else { None };
+    credential.ok_or_else(|| TokenError::Form(path.to_owned()))
 }

@@ -34,6 +34,7 @@ pub async fn keep_watching(
     let mut backoff = Backoff::new(PAUSE * 2);
     let mut pause = PAUSE;
     let mut reconnects = api.reconnects();
+
     loop {
         reconnects.mark_unchanged();
         tokio::select! {
@@ -51,6 +52,7 @@ pub async fn keep_watching(
             // The watch's connection may be dead.
             _ = reconnects.changed() => {}
         }
+
         sleep(spread(pause, 0.5)).await;
     }
 }
@@ -67,10 +69,12 @@ async fn watch_once(
         kind: String,
         object: Value,
     }
+
     // Add ±25% jitter, so that the replicas' watches do not all restart at once.
     let period = spread(WATCH_PERIOD * 5 / 4, 0.6);
     let mut lines = objects.watch(name, period).await?;
     let watch = lines.name.clone();
+
     let read = async {
         let mut last = None;
         while let Some(line) = lines.next().await? {
@@ -83,10 +87,12 @@ async fn watch_once(
                 "ERROR" => return Err(Failure::new(Code::Other, format!("{watch}: {}", event.object))),
                 _ => continue,
             };
+
             let previous = std::mem::replace(&mut last, object.clone());
             on_change(object, previous).map_err(|err| parse_error("the expected object", err))?;
         }
         Ok(())
     };
+
     within(period + WATCH_OVERRUN, &watch, read).await
 }

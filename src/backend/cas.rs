@@ -73,6 +73,7 @@ impl CasNode {
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, events: &mut VecDeque<ClientEvent>) {
         let Some(lock) = self.lock else { return };
         self.state.handle_timeout(clock::now());
+
         loop {
             while let Some(action) = self.state.poll_action() {
                 match action {
@@ -82,11 +83,13 @@ impl CasNode {
                     Action::Woken => events.push_back(ClientEvent::Woken(lock)),
                 }
             }
+
             self.calls.retain(|(id, _)| self.state.awaits(*id));
             let finished = self.calls.iter_mut().find_map(|(id, call)| match call.as_mut().poll(cx) {
                 Poll::Ready(called) => Some((*id, called)),
                 Poll::Pending => None,
             });
+
             if let Some((id, called)) = finished {
                 let called = called.map_err(|failure| self.last_failure.insert(Arc::new(failure)).kind);
                 self.state.handle_response(clock::now(), id, called);

@@ -110,6 +110,7 @@ async fn forward_events(
             }
             ClientEvent::Connected(..) | ClientEvent::Plain(_) => continue,
         };
+
         if inputs.send(input).await.is_err() {
             return;
         }

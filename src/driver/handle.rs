@@ -61,16 +61,23 @@ impl LoopHandle {
             let _inside = runtime.enter();
             Mutex::new(Client::new(nodes)?)
         };
-        let (waiting, woken, is_unused) = Default::default();
-        let inputs = Arc::new(Inputs { client, waiting, woken, is_unused });
+
+        let inputs = Arc::new(Inputs {
+            client,
+            waiting: Default::default(),
+            woken: Default::default(),
+            is_unused: Default::default(),
+        });
         let (requests, receiver) = mpsc::channel(MAX_REQUESTS);
         let mut event_loop = EventLoop::new(Arc::clone(&inputs), receiver);
+
         thread::Builder::new().name("elections".into()).spawn(move || {
             runtime.block_on(poll_fn(|cx| event_loop.poll(cx)));
             drop(event_loop);
             // Do not wait for a blocking DNS query that hangs.
             runtime.shutdown_background();
         })?;
+
         Ok(Self { inputs, runtime: handle, requests, settings: Mutex::default(), repeated: Arc::default() })
     }
 

@@ -79,6 +79,7 @@ impl History {
             | Event::Quarantine { .. }
             | Event::ListMismatch { .. } => return,
         };
+
         let mut past = lock(&self.leaderships);
         // A release reaches the nodes at different times, and each node announces it. A replica can therefore find the
         // lock free and then see the same holder again, or see the key of a leadership that has ended.
@@ -92,6 +93,7 @@ impl History {
                 return;
             }
         }
+
         add(&mut past, at, change);
     }
 
@@ -104,6 +106,7 @@ impl History {
         {
             *token = (*token).max(answer.owner_token);
         }
+
         let newest = past.iter().filter_map(|known| known.change.token()).max();
         // An extend sets `over` to its own token minus one, which need not be the token of any leadership.
         let is_released = ![answer.owner_token, Some(answer.token)].contains(&answer.over.checked_add(1));

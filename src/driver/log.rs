@@ -25,11 +25,17 @@ pub(super) struct Log {
     lock_config: Arc<LockConfig>,
     /// The state of each node. Allocated on first use, because a process may have thousands of elections.
     votes: Vec<VoteLog>,
-    /// Flap detection for extends, and true if the last extend failed.
-    extends: (Flapping, bool),
+    extends: ExtendLog,
     /// Recent lines about nodes from all locks on this thread.
     repeated: Arc<Repeated>,
     explain: Explain,
+}
+
+/// The result of the last extend, and the flap detection for extends.
+#[derive(Debug, Default)]
+struct ExtendLog {
+    has_failed: bool,
+    flapping: Flapping,
 }
 
 /// A node's current error, and its flap detection.
@@ -47,17 +53,32 @@ impl Log {
         repeated: Arc<Repeated>,
         explain: Explain,
     ) -> Self {
-        Self { replica, lock_config, votes: Vec::new(), extends: Default::default(), repeated, explain }
+        Self { replica, lock_config, votes: Vec::new(), extends: ExtendLog::default(), repeated, explain }
+    }
+
+    /// Records and logs a node's new state.
+    fn node_changed(&mut self, now: Moment, node: NodeIndex, error: Option<Kind>) {
+        let vote = self.vote(node);
+        vote.error = error;
+        let decision = vote.flapping.note(now);
+        self.node(now, node, decision);
     }
 
     /// Logs that a node has lost or regained its vote.
-    fn node(&self, now: Moment, node: NodeIndex, decision: LogDecision) {
+    fn node(&self, now: Moment, node: NodeIndex, mut decision: LogDecision) {
+        let name = &self.lock_config.nodes[node];
         let error = self.votes[node].error;
-        let (name, kind) = (&self.lock_config.nodes[node], error.map(Kind::as_str));
+        let kind = error.map(Kind::as_str);
         let reason = || error.map(|kind| self.reason_of(node, kind)).unwrap_or_default();
-        let is_duplicate =
-            || self.repeated.is_duplicate(format!("{decision:?} {name} {}", reason()), &self.replica.lock, now);
-        let decision = if decision != LogDecision::Nothing && is_duplicate() { LogDecision::Nothing } else { decision };
+
+        // The locks on this thread share their nodes, and would all log the same line.
+        if decision != LogDecision::Nothing {
+            let line = format!("{decision:?} {name} {}", reason());
+            if self.repeated.is_duplicate(line, &self.replica.lock, now) {
+                decision = LogDecision::Nothing;
+            }
+        }
+
         match (decision, error) {
             (LogDecision::Line, Some(_)) => warn!(node = name, kind, reason = reason(), "node has no vote"),
             (LogDecision::Line, None) => info!(node = name, "node answers"),
@@ -91,16 +112,24 @@ impl Log {
 
     /// Logs an extend. Of consecutive failures, only the first is a warning.
     fn extend(&mut self, now: Moment, valid_for: Duration, outcome: ExtendOutcome, took: Duration) {
-        let (lock, reason, elapsed_ms) = (&self.replica.lock, outcome.as_str(), fractional_millis(took));
-        let fails = outcome != ExtendOutcome::Ok;
-        let (flapping, failed) = &mut self.extends;
-        let is_new = std::mem::replace(failed, fails) != fails;
+        let has_failed = outcome != ExtendOutcome::Ok;
+        let has_changed = has_failed != self.extends.has_failed;
+        self.extends.has_failed = has_failed;
+        let reports_change = has_changed && self.extends.flapping.note(now) != LogDecision::Nothing;
+
+        let lock = &self.replica.lock;
+        let reason = outcome.as_str();
+        let elapsed_ms = fractional_millis(took);
         let valid_for_ms = millis(valid_for);
-        match (fails, is_new && flapping.note(now) != LogDecision::Nothing) {
-            (true, true) => warn!(%lock, op = "extend", reason, elapsed_ms, valid_for_ms, "extend failed"),
-            (true, false) => debug!(%lock, op = "extend", reason, elapsed_ms, valid_for_ms, "extend failed"),
-            (false, true) => info!(%lock, op = "extend", reason, elapsed_ms, valid_for_ms, "extended again"),
-            (false, false) => debug!(%lock, op = "extend", reason, elapsed_ms, "extended"),
+
+        if has_failed && reports_change {
+            warn!(%lock, op = "extend", reason, elapsed_ms, valid_for_ms, "extend failed");
+        } else if has_failed {
+            debug!(%lock, op = "extend", reason, elapsed_ms, valid_for_ms, "extend failed");
+        } else if reports_change {
+            info!(%lock, op = "extend", reason, elapsed_ms, valid_for_ms, "extended again");
+        } else {
+            debug!(%lock, op = "extend", reason, elapsed_ms, "extended");
         }
     }
 
@@ -118,7 +147,9 @@ impl Log {
         } else {
             "new to this lock, restarted, promoted or restored: it may have forgotten a grant"
         };
-        let (lock, node) = (&self.replica.lock, &self.lock_config.nodes[node]);
+
+        let lock = &self.replica.lock;
+        let node = &self.lock_config.nodes[node];
         info!(%lock, node, reason, elapsed_ms = 0, left_ms = millis(left), "node in quarantine");
     }
 
@@ -141,23 +172,18 @@ impl Log {
 
     /// Logs an event. `valid_for` is the remaining validity of this replica's leadership.
     pub(super) fn event(&mut self, now: Moment, valid_for: Duration, event: &Event) {
-        if let Event::Node { node, error } = event {
-            self.vote(*node).error = *error;
-            let decision = self.vote(*node).flapping.note(now);
-            return self.node(now, *node, decision);
-        }
-        if let Event::Extend { outcome, took, .. } = event {
-            return self.extend(now, valid_for, *outcome, *took);
-        }
-        if matches!(event, Event::Elected { .. }) {
-            self.extends.1 = false;
-        }
-        let (Replica { lock, identity }, nodes) = (&self.replica, &self.lock_config.nodes);
+        let Replica { lock, identity } = &self.replica;
+        let nodes = &self.lock_config.nodes;
+
         match event {
-            Event::Elected { token, at, deadline, gap } => info!(
-                %lock, %identity, token, boot_ms = at.as_millis(), valid_for_ms = millis(deadline.since(*at)),
-                gap_ms = gap.map(millis), "elected"
-            ),
+            Event::Elected { token, at, deadline, gap } => {
+                // A failed extend of an earlier leadership must not cause an "extended again".
+                self.extends.has_failed = false;
+                info!(
+                    %lock, %identity, token, boot_ms = at.as_millis(), valid_for_ms = millis(deadline.since(*at)),
+                    gap_ms = gap.map(millis), "elected"
+                );
+            }
             Event::SteppingDown { token, reason, deadline } => info!(
                 %lock, %identity, token, reason = reason.as_str(), boot_ms = now.as_millis(),
                 valid_for_ms = millis(deadline.since(now)), "stepping down"
@@ -167,6 +193,7 @@ impl Log {
             }
             Event::HolderChanged { owner, token } => log_holder(lock, owner.as_ref(), *token),
             Event::Acquire { outcome, took } => log_attempt(lock, *outcome, *took, now),
+            Event::Extend { outcome, took, .. } => self.extend(now, valid_for, *outcome, *took),
             Event::Release { outcome, took } => log_release(lock, *outcome, *took),
             Event::Former { outcome, token } => log_dead_holder(lock, *outcome, *token),
             Event::NotReleased { nodes: held, left } => {
@@ -179,8 +206,7 @@ impl Log {
                 let reason = "it has a memory limit and may evict the lock's keys: set maxmemory-policy noeviction";
                 warn!(node = nodes[*node], reason, "node may evict the lock");
             }
-            // Logged above.
-            Event::Extend { .. } | Event::Node { .. } => {}
+            Event::Node { node, error } => self.node_changed(now, *node, *error),
             Event::NodeLost { node, owner } => {
                 let holder = owner.as_ref().map(Owner::as_str);
                 let reason = if holder.is_some() { "held by other" } else { "a later leadership has used the node" };
@@ -213,12 +239,14 @@ impl Log {
 }
 
 fn log_attempt(lock: &LockName, outcome: AcquireOutcome, took: Duration, now: Moment) {
-    let (reason, boot_ms) = (outcome.as_str(), now.as_millis());
+    let reason = outcome.as_str();
+    let boot_ms = now.as_millis();
     debug!(%lock, op = "acquire", reason, boot_ms, elapsed_ms = fractional_millis(took), "attempt ended");
 }
 
 fn log_release(lock: &LockName, outcome: ReleaseOutcome, took: Duration) {
-    let (reason, elapsed_ms) = (outcome.as_str(), fractional_millis(took));
+    let reason = outcome.as_str();
+    let elapsed_ms = fractional_millis(took);
     if outcome == ReleaseOutcome::Ok {
         debug!(%lock, op = "release", reason, elapsed_ms, "released");
     } else {

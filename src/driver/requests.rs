@@ -59,7 +59,8 @@ impl Requests {
     /// Creates a sender without an election, for tests. `room` is the capacity of the queue.
     #[must_use]
     pub fn alone(capacity: usize) -> (Self, Taken) {
-        let ((sender, requests), election) = (mpsc::channel(capacity), Arc::new(ElectionId::default()));
+        let (sender, requests) = mpsc::channel(capacity);
+        let election = Arc::new(ElectionId::default());
         (Self::new(sender, &election), Taken { requests, _election: election })
     }
 

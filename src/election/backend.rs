@@ -61,8 +61,10 @@ impl Backend {
                 "needs a TTL of at least 5 s, and at least 1 s between extends".to_owned(),
             ));
         }
+
         let lease = LeaseLock::parse(name, cluster).map_err(|err| ElectorError::Lease(err.to_string()))?;
         lease.origin().map_err(|err| ElectorError::Lease(err.to_string()))?.log();
+
         for warning in lease.cluster.warnings() {
             tracing::warn!(lock = %lease.name, reason = %format_args!("kubeconfig: {warning}"), "configuration");
         }
@@ -71,6 +73,7 @@ impl Backend {
                           call `prefer_kubeconfig` or `service_account` on the builder";
             tracing::warn!(lock = %lease.name, reason, "configuration");
         }
+
         Ok((Self::Lease(Box::new(lease)), timing))
     }
 

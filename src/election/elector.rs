@@ -85,13 +85,16 @@ impl ElectorBuilder {
         if !lock.as_str().is_ascii() {
             tracing::warn!(%lock, "the lock's name is not ASCII: a name that looks the same may be another lock");
         }
+
         let identity = self.identity.unwrap_or_else(identity::default_identity);
         let identity = Identity::parse(&identity).map_err(ElectorError::Identity)?;
         let (backend, timing) = Backend::new(&self.lock, self.backend, self.timing)?;
+
         let replica = Replica { lock, identity: identity.clone() };
         let rank = self.priority.rank();
         let counts = ElectorMetrics::new(&replica, &backend.names(), rank, &timing).map_err(ElectorError::Metrics)?;
         let release_limit = timing.node_timeout() * 2;
+
         let config = ElectionConfig {
             timing,
             guarded: true,
@@ -101,6 +104,7 @@ impl ElectorBuilder {
             explain: Kind::cause,
         };
         let (election, watch, requests) = backend.election(replica, config, counts.observer())?;
+
         let claims = Arc::new(WorkClaims::new(election.wake(), election.tick));
         election.start(Some(Arc::clone(&claims) as Arc<dyn Work>));
         Ok(Elector { identity, claims, requests, watch, release_limit, counts })

@@ -87,11 +87,12 @@ impl Work for WorkClaims {
     /// election does not wait for it.
     fn request(&self, leading: Option<Token>, work: Option<Token>) -> Option<Request> {
         let mut state = self.lock();
-        let ended = work.filter(|_| work != leading);
-        if ended.is_some() && state.claimed != ended {
+        let has_ended = work.is_some() && work != leading;
+        if has_ended && state.claimed != work {
             // The leadership has ended without running work, and must not be claimed later.
-            state.over = state.over.max(ended);
+            state.over = state.over.max(work);
         }
+
         if state.is_shut_down && !state.is_shutdown_sent {
             state.is_shutdown_sent = true;
             return Some(Request::Shutdown);
@@ -103,7 +104,7 @@ impl Work for WorkClaims {
         if leading.is_some() && state.over == leading {
             return Some(Request::Resign { reason: StepDown::Resign, cooldown: self.cooldown });
         }
-        work.filter(|_| state.over == work).map(Request::WorkStopped)
+        if state.over == work { work.map(Request::WorkStopped) } else { None }
     }
 }
 

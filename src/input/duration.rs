@@ -45,6 +45,7 @@ pub fn parse(text: &str) -> Result<Duration, DurationError> {
     if text.bytes().all(|b| b.is_ascii_digit() || b == b'.') {
         return Err(DurationError::NoUnit);
     }
+
     let duration = humantime::parse_duration(&text.to_ascii_lowercase().replace(',', ".")).map_err(|error| {
         if error == humantime::DurationError::NumberOverflow { DurationError::TooLarge } else { DurationError::Form }
     })?;
@@ -82,6 +83,7 @@ fn check(number: &str, unit: &str) -> Result<(), DurationError> {
     if number.split_whitespace().skip(1).any(|group| group.split('.').next().is_some_and(|digits| digits.len() != 3)) {
         return Err(DurationError::Form);
     }
+
     let Some((whole, fraction)) = number.split_once(['.', ',']) else { return Ok(()) };
     // Three decimals are common for seconds. With a smaller unit, the point may be a thousands separator.
     let is_small = ["ms", "mil", "u", "\u{b5}"].iter().any(|small| user_text::after(unit, small).is_some());
@@ -94,6 +96,7 @@ fn check(number: &str, unit: &str) -> Result<(), DurationError> {
         };
         return Err(DurationError::Ambiguous(format!("{whole}{fraction}{unit}"), format!("{decimal}{unit}")));
     }
+
     if has_comma { Err(DurationError::Form) } else { Ok(()) }
 }
 

@@ -70,6 +70,7 @@ pub fn sections(text: &str) -> Result<Vec<(usize, Section)>, PemError> {
     if text.trim_start_matches(['\u{feff}', ' ', '\n', '\r', '\t']).starts_with(BEGIN_ENCODED) {
         return Err(PemError::EncodedTwice);
     }
+
     let mut found = Vec::new();
     let mut cursor = Cursor { text, at: 0, line: 1, line_start: 0 };
     while let Some(gap) = text[cursor.at..].find(BEGIN) {
@@ -84,6 +85,7 @@ pub fn sections(text: &str) -> Result<Vec<(usize, Section)>, PemError> {
         };
         cursor.advance(end);
     }
+
     cursor.pass_text(text.len())?;
     Ok(found)
 }
@@ -128,6 +130,7 @@ impl Cursor<'_> {
             if opening == 0 || !is_label(label) {
                 continue;
             }
+
             self.advance(from + at);
             // In the middle of a line, `BACK-END CERTIFICATE` is a name.
             let is_marker = self.before().trim_start_matches(DASHES).is_empty()
@@ -137,6 +140,7 @@ impl Cursor<'_> {
                 return Err(if is_whole { PemError::NoBegin(self.line) } else { PemError::Marker(self.line) });
             }
         }
+
         self.advance(to);
         Ok(())
     }
@@ -188,6 +192,7 @@ fn section(text: &str, line: usize) -> Result<(Section, usize), PemError> {
 fn decode(label: &str, body: &str, line: usize) -> Result<Section, PemError> {
     const ENCRYPTED: &str = "has a passphrase: remove it with `openssl pkey`";
     const FOR_SSH: &str = "is in the format of ssh-keygen: convert it with `ssh-keygen -p -m PEM`";
+
     let label = match label {
         "CERTIFICATE" | "X509 CERTIFICATE" => "CERTIFICATE",
         "TRUSTED CERTIFICATE" => return Err(PemError::Trusted(line)),
@@ -201,6 +206,7 @@ fn decode(label: &str, body: &str, line: usize) -> Result<Section, PemError> {
     if body.contains("4,ENCRYPTED") {
         return Ok(Section::Key(Err(ENCRYPTED)));
     }
+
     let clean = format!("{BEGIN}{label}{HYPHENS}\n{}\n{END}{label}{HYPHENS}\n", base64_of(body));
     let (kind, der) = <(SectionKind, Vec<u8>)>::from_pem_slice(clean.as_bytes()).or(Err(PemError::NotBase64(line)))?;
     // The content must be exactly one DER sequence.
@@ -209,6 +215,7 @@ fn decode(label: &str, body: &str, line: usize) -> Result<Section, PemError> {
     if is_pkcs7(&der) {
         return Err(PemError::Pkcs7("PEM"));
     }
+
     let key = PrivateKeyDer::from_pem(kind, der.clone());
     Ok(key.map_or_else(|| Section::Certificate(der.into()), |key| Section::Key(Ok(key))))
 }

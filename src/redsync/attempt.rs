@@ -62,6 +62,7 @@ impl Lock {
                     () = pause => {}
                 }
             }
+
             let claim = Claim { lock: self, value };
             let step = Step::Acquire { ttl: self.options.expiry };
             let request = self.request(&claim.value, step, self.options.timeout());
@@ -75,6 +76,7 @@ impl Lock {
             {
                 return Ok((claim.keep(), until));
             }
+
             last = Some(votes);
             let request = self.request(&claim.value, Step::Release, self.options.timeout());
             let cleaned = self.connections.ask(&request, self.cleanup_wait_until()).await;
@@ -84,6 +86,7 @@ impl Lock {
                 value = self.generate_value()?;
             }
         }
+
         Err(match last {
             Some(votes) => votes.into_error(&self.name, self.connections.names()),
             None => MutexError::NoTries { lock: self.name.to_string() },

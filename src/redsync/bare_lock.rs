@@ -143,7 +143,9 @@ impl Mutex {
 
     /// Unlocks in the background, if it is locked.
     pub(super) fn abandon(&mut self) {
-        if let (Some(_), Some(value)) = (self.until.take(), &self.value) {
+        if self.until.take().is_some()
+            && let Some(value) = &self.value
+        {
             self.lock.send_release(value);
         }
     }
@@ -156,8 +158,10 @@ impl Mutex {
         if tries == 0 {
             return Err(MutexError::NoTries { lock: self.name().to_owned() });
         }
+
         let (value, until) = self.lock.acquire(tries, pin!(cancel)).await?;
-        (self.value, self.until) = (Some(value), Some(until));
+        self.value = Some(value);
+        self.until = Some(until);
         Ok(())
     }
 }

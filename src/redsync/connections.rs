@@ -51,8 +51,10 @@ pub(super) enum WaitUntil {
 impl Connections {
     /// Connects to all nodes at once.
     pub(super) fn start(nodes: &Nodes) -> Result<Arc<Self>, SetupError> {
-        let (names, settings) = (nodes.names(), nodes.settings());
+        let names = nodes.names();
+        let settings = nodes.settings();
         let node_timeout = settings.iter().map(|node| node.node_timeout).max().unwrap_or_default();
+
         let handle = LoopHandle::on(&settings)?;
         handle.client().serve_plain();
         Ok(Arc::new(Self { handle, names, node_timeout }))

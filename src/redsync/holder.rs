@@ -62,6 +62,7 @@ impl LockHolder {
         let (Some(value), Some(until)) = (mutex.value.clone(), mutex.until) else {
             return Err(MutexError::NotLocked { lock: mutex.name().to_owned() });
         };
+
         let (publisher, validity) = watch::channel(Validity::Until(until));
         let (release_sender, release_receiver) = oneshot::channel();
         let name = mutex.lock.name.clone();
@@ -196,12 +197,14 @@ impl Extender {
         let period = PERIOD.min(self.lock.options.expiry / 3);
         let mut next = clock::now() + period;
         let Ok(mut alarm) = Alarm::at(next.min(self.until)) else { return Loss::Deadline };
+
         loop {
             (&mut alarm).await;
             let now = clock::now();
             if now >= self.until {
                 return Loss::Deadline;
             }
+
             next = now + period;
             // Waits until the next extend is due, and never beyond the deadline.
             alarm.set(next.min(self.until));
@@ -211,6 +214,7 @@ impl Extender {
                 votes = self.lock.connections.ask(&request, WaitUntil::Decided) => votes,
                 () = &mut alarm => continue,
             };
+
             if let Some(loss) = self.apply_votes(&votes) {
                 return loss;
             }

@@ -46,12 +46,18 @@ impl Address {
         warnings: &mut Vec<String>,
     ) -> Result<Option<Self>, SettingError> {
         if let Some(text) = field {
-            let proxy = Self::parse_proxy(text, warnings).filter(|_| text.contains("://"));
-            return proxy.map(Some).ok_or(SettingError::ProxyUrl { setting: "`proxy-url`" });
+            return match Self::parse_proxy(text, warnings) {
+                Some(proxy) if text.contains("://") => Ok(Some(proxy)),
+                Some(_) | None => Err(SettingError::ProxyUrl { setting: "`proxy-url`" }),
+            };
         }
+
         let (name, text) =
             if self.is_tls() { ("HTTPS_PROXY", &variables.https) } else { ("HTTP_PROXY", &variables.http) };
-        let Some(text) = text.as_deref().filter(|_| !self.is_exempt(&variables.no)) else { return Ok(None) };
+        let Some(text) = text.as_deref() else { return Ok(None) };
+        if self.is_exempt(&variables.no) {
+            return Ok(None);
+        }
         Self::parse_proxy(text, warnings).map(Some).ok_or(SettingError::ProxyUrl { setting: name })
     }
 
@@ -68,6 +74,7 @@ impl Address {
 
     fn parse_proxy(text: &str, warnings: &mut Vec<String>) -> Option<Self> {
         const SOCKS_PORT: u16 = 1080;
+
         let url = parse(text)?;
         let mut login = &url[Position::BeforeUsername..Position::BeforeHost];
         match url.scheme() {
@@ -79,6 +86,7 @@ impl Address {
             }
             _ => return None,
         }
+
         let port = url.port_or_known_default().unwrap_or(SOCKS_PORT);
         let uri = format!("{}://{login}{}:{port}", url.scheme(), url.host_str()?).parse().ok()?;
         Some(Self { url, uri })
@@ -92,6 +100,7 @@ impl Address {
             Some(Host::Ipv6(ip)) => Some(IpAddr::from(ip)),
             Some(Host::Domain(_)) | None => None,
         };
+
         let is_match = |entry: &str| {
             if let Ok(network) = entry.parse::<IpNet>() {
                 return ip.is_some_and(|ip| network.contains(&ip));
@@ -104,6 +113,7 @@ impl Address {
             };
             entry == "*" || is_host && port.is_none_or(|port| port.parse().ok() == self.url.port_or_known_default())
         };
+
         let is_loopback = name == "localhost" || ip.is_some_and(|ip| ip.is_loopback());
         is_loopback || no_proxy.to_lowercase().split(',').map(str::trim).filter(|entry| !entry.is_empty()).any(is_match)
     }

@@ -55,6 +55,7 @@ impl<T> Defined<T> {
         if Path::new(path).is_absolute() {
             return joined;
         }
+
         let cleaned = without_parents(&joined);
         if !cleaned.exists() && joined.exists() { joined } else { cleaned }
     }
@@ -68,9 +69,11 @@ impl<T> Defined<T> {
         warnings: &mut Vec<String>,
     ) -> Result<Option<Vec<u8>>, SettingError> {
         let Some(data) = data.get() else {
-            let read = |path| input::read(&self.path(path), input::MAX_PEM_BYTES);
-            return path.get().map(|path| read(path).map_err(|err| unreadable(name, path, err))).transpose();
+            let Some(path) = path.get() else { return Ok(None) };
+            let content = input::read(&self.path(path), input::MAX_PEM_BYTES);
+            return content.map(Some).map_err(|err| unreadable(name, path, err));
         };
+
         if path.is_set() {
             warnings.push(format!("kubectl rejects `{name}` alongside `{name}-data`; the data is used"));
         }
@@ -122,6 +125,7 @@ impl Merged {
             // The error of the first file explains why it is not found.
             Files::List(paths) => paths.iter().collect(),
         };
+
         let mut merged = Self::default();
         for path in paths {
             let text = match input::read_text(path, MAX_BYTES) {
@@ -142,12 +146,18 @@ impl Merged {
         if documents.len() > 1 {
             rejections.push("kubectl reads only the first YAML document; all are merged");
         }
+
         for document in documents {
             let Document { api_version, kind, current_context, contexts, clusters, users } = document;
             if api_version.get().is_some_and(|it| it != "v1") || kind.get().is_some_and(|it| it != "Config") {
                 rejections.push("kubectl requires `apiVersion: v1` and `kind: Config`");
             }
-            self.current_context = self.current_context.take().or_else(|| current_context.owned());
+
+            if self.current_context.is_none() {
+                self.current_context = current_context.owned();
+            }
+
+            // A list may be null, and so may each of its entries.
             let contexts = contexts.into_iter().flatten().flatten().map(|named| (named.name, named.context));
             let clusters = clusters.into_iter().flatten().flatten().map(|named| (named.name, named.cluster));
             let users = users.into_iter().flatten().flatten().map(|named| (named.name, named.user));
@@ -160,6 +170,7 @@ impl Merged {
                 rejections.push("kubectl rejects a name that a list has twice; the first entry is used");
             }
         }
+
         self.warnings.extend(rejections.into_iter().map(|text| format!("{}: {text}", file.display())));
         self.files.push(file.to_owned());
         Ok(())
@@ -182,23 +193,40 @@ fn define<T: Default>(
     has_repeat
 }
 
-/// Parses JSON or YAML. An error has only a position, because the parser's messages quote the file.
+/// Parses JSON or YAML. A file that only the lenient second attempt accepts adds a warning to `rejections`.
 fn parse(file: &Path, text: &str, rejections: &mut Vec<&'static str>) -> Result<Vec<Document>, KubeconfigError> {
-    // Like kubectl, first decide the type of each value without regard to its field.
-    let values = serde_json::from_str::<Value>(text).map(|value| vec![value]).or_else(|_| {
-        let mut options = yaml_options(text);
-        options.duplicate_keys = DuplicateKeyPolicy::LastWins;
-        serde_saphyr::from_multiple_with_options::<Value>(text, options)
-    });
-    if let Ok(values) = values
-        && let Ok(documents) = values.iter().filter(|value| !value.is_null()).map(Document::deserialize).collect()
-    {
+    if let Some(documents) = parse_like_kubectl(text) {
         return Ok(documents);
     }
-    let documents = serde_saphyr::from_multiple_with_options(text, yaml_options(text))
-        .map_err(|err| KubeconfigError::Syntax { file: file.to_owned(), at: err.location() })?;
+
+    let documents = parse_by_field_type(file, text)?;
     rejections.push("kubectl rejects a value of the wrong type, such as a number as a name: put text in quotes");
     Ok(documents)
+}
+
+/// Decides the type of each value without regard to its field, and then applies the schema. It skips empty documents.
+/// Errors are dropped, because [`parse_by_field_type`] runs next and reports its own.
+fn parse_like_kubectl(text: &str) -> Option<Vec<Document>> {
+    let values = parse_untyped(text)?;
+    values.iter().filter(|value| !value.is_null()).map(|value| Document::deserialize(value).ok()).collect()
+}
+
+/// Parses one JSON document, or else any number of YAML documents.
+fn parse_untyped(text: &str) -> Option<Vec<Value>> {
+    if let Ok(value) = serde_json::from_str::<Value>(text) {
+        return Some(vec![value]);
+    }
+
+    let mut options = yaml_options(text);
+    options.duplicate_keys = DuplicateKeyPolicy::LastWins;
+    serde_saphyr::from_multiple_with_options::<Value>(text, options).ok()
+}
+
+/// Reads each YAML value as the type of its field, so that a number can be a name. An error has only a position,
+/// because the parser's messages quote the file.
+fn parse_by_field_type(file: &Path, text: &str) -> Result<Vec<Document>, KubeconfigError> {
+    serde_saphyr::from_multiple_with_options(text, yaml_options(text))
+        .map_err(|err| KubeconfigError::Syntax { file: file.to_owned(), at: err.location() })
 }
 
 /// Returns parser limits that grow with the file. The defaults reject a few thousand contexts, or a hundred aliases of
@@ -211,6 +239,7 @@ fn yaml_options(text: &str) -> serde_saphyr::Options {
     budget.max_aliases += text.len();
     budget.max_anchors += text.len();
     budget.max_merge_keys += text.len();
+
     let mut options = serde_saphyr::Options::default();
     options.budget = Some(budget);
     options

@@ -62,6 +62,7 @@ impl UserLoader<'_> {
             }
             return Ok(Authenticator::new(self.provider(provider)?, None));
         }
+
         let fixed = self.token_or_password()?;
         let plugin = user.exec.as_ref().map(|exec| self.exec(exec)).transpose();
         let anonymous = || Source::fixed(Credential::default());
@@ -89,9 +90,13 @@ impl UserLoader<'_> {
         let key = self.user.content("client-key", client_key_data, client_key, self.warnings)?;
         let key = key.ok_or(SettingError::NoClientKey)?;
         ClientCertificate::new(chain, key)?.apply(auth_info);
+
         // `kube` reads files again for each new connection pool, which picks up a rotated certificate.
         let rotatable = |data: &Text, path: &Text| {
-            let path = self.user.path(path.get().filter(|_| !data.is_set())?);
+            if data.is_set() {
+                return None;
+            }
+            let path = self.user.path(path.get()?);
             path.is_file().then(|| path.to_str().map(str::to_owned))?
         };
         if let Some(path) = rotatable(client_certificate_data, client_certificate) {
@@ -111,9 +116,13 @@ impl UserLoader<'_> {
         if has_token && (username.is_set() || token.is_set() && password.is_set()) {
             self.warn("kubectl rejects a token alongside `username` or `password`");
         }
-        if let Some(username) = username.get().filter(|_| password.is_set() || !has_token) {
+
+        if let Some(username) = username.get()
+            && (password.is_set() || !has_token)
+        {
             return Ok(Some(Authenticator::new(Source::fixed(Credential::basic(username, password.or_empty())), None)));
         }
+
         let inline = token.get().map(|token| self.bearer("token", token)).transpose()?;
         Ok(match (inline, token_file.get().map(|path| self.user.path(path))) {
             (None, None) => None,
@@ -150,14 +159,16 @@ impl UserLoader<'_> {
             }
             "gcp" => {
                 self.warn("kubectl rejects the `auth-provider` gcp: use the `exec` plugin gke-gcloud-auth-plugin");
-                field("id-token").or_else(|| field("access-token").filter(|_| field("cmd-path").is_none()))
+                let access_token = if field("cmd-path").is_none() { field("access-token") } else { None };
+                field("id-token").or(access_token)
             }
             _ => return Err(SettingError::UnsupportedProvider),
         };
         if let Some(token) = token {
             return Ok(Source::fixed(self.bearer("auth-provider", token)?));
         }
-        let program = field("cmd-path").filter(|_| provider.name.or_empty() == "gcp");
+
+        let program = if provider.name.or_empty() == "gcp" { field("cmd-path") } else { None };
         Ok(Source::Plugin(Plugin::shared(PluginCommand {
             program: program.ok_or(SettingError::NoIdToken)?.to_owned(),
             args: field("cmd-args").unwrap_or_default().split_whitespace().map(str::to_owned).collect(),
@@ -179,12 +190,14 @@ impl UserLoader<'_> {
         if !is_current_version(version) {
             self.warn("kubectl requires the `exec.apiVersion` client.authentication.k8s.io/v1 or v1beta1");
         }
+
         let variables = exec.env.as_deref().unwrap_or_default();
         if variables.iter().any(|variable| !variable.name.is_set()) {
             self.warn("kubectl rejects an entry of `exec.env` without a name; it is ignored");
         }
         let env = variables.iter().filter_map(|it| Some((it.name.owned()?, it.value.or_empty().to_owned())));
         let env: Vec<(String, String)> = env.collect();
+
         let path = if command.contains('/') {
             Some(self.user.path(command))
         } else if env.iter().any(|(name, _)| name == "PATH") {
@@ -193,6 +206,7 @@ impl UserLoader<'_> {
         } else {
             None
         };
+
         Ok(Source::Plugin(Plugin::shared(PluginCommand {
             program: path.map_or_else(|| command.to_owned(), |path| path.display().to_string()),
             args: exec.args.iter().flatten().map(|arg| arg.or_empty().to_owned()).collect(),

@@ -107,6 +107,7 @@ impl PluginCommand {
             command.env_remove(name);
         }
         command.args(&self.args).envs(self.env.iter().cloned());
+
         if let Format::ExecCredential(version) = &self.format {
             let mut spec = json!({"interactive": self.is_interactive});
             if let Some(cluster) = &self.cluster {
@@ -115,6 +116,7 @@ impl PluginCommand {
             let info = json!({"apiVersion": version, "kind": "ExecCredential", "spec": spec});
             command.env("KUBERNETES_EXEC_INFO", info.to_string());
         }
+
         command.stdin(if self.is_interactive { Stdio::inherit() } else { Stdio::null() });
         command.stdout(Stdio::piped()).stderr(Stdio::inherit());
         // A process group is the surest way to kill the plugin's children, but would deny it the terminal, which it can
@@ -122,6 +124,7 @@ impl PluginCommand {
         if !io::stdin().is_terminal() && !is_in_foreground() {
             command.process_group(0);
         }
+
         let mut running = running();
         let child = command.spawn().map_err(|err| self.cannot_start(err))?;
         let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed())).expect("a new child has a PID");
@@ -138,9 +141,11 @@ impl PluginCommand {
             stdout.read_to_end(&mut bytes).await?;
             if stdout.limit() == 0 { Err(io::Error::other("its output exceeds 1 MiB")) } else { Ok(bytes) }
         };
+
         let ended = timeout(limit, async { tokio::try_join!(run.child.wait(), read) }).await;
         let ended = ended.map_err(|_| self.error(Cause::Timeout(limit)))?;
         let (status, stdout) = ended.map_err(|err| self.error(Cause::Io(Arc::new(err))))?;
+
         // A finished plugin may leave an agent running.
         run.forget(&mut running());
         if !status.success() {

@@ -70,6 +70,7 @@ fn exec_credential(document: &Value, version: &str) -> Result<Output, OutputErro
         _ if credential.authorization.is_some() => None,
         _ => return Err(OutputError::NoCredential),
     };
+
     let is_as_configured = document["apiVersion"] == version && document["kind"] == "ExecCredential";
     let has_half_a_pair = field("clientCertificateData").is_some() != field("clientKeyData").is_some();
     let warning = if has_half_a_pair {
@@ -77,6 +78,7 @@ fn exec_credential(document: &Value, version: &str) -> Result<Output, OutputErro
     } else {
         (!is_as_configured).then_some("returns no ExecCredential of the configured apiVersion, which kubectl requires")
     };
+
     Ok(Output { credential, expires: expiry(field("expirationTimestamp"))?, warning })
 }
 

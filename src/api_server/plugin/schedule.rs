@@ -67,7 +67,8 @@ impl Schedule {
 
     /// Returns the time of the next run, or `None` if the credential is good until it is rejected.
     pub(super) fn next_run(&self) -> Option<Moment> {
-        let after_rejection = self.rejected_since.filter(|_| self.is_rejected).map(|since| self.backoff(since));
+        let after_rejection =
+            if self.is_rejected { self.rejected_since.map(|since| self.backoff(since)) } else { None };
         let pause = after_rejection.into_iter().chain(self.expires.map(|expires| self.pause_for(expires))).min()?;
         Some(self.ended + pause.max(MIN_PAUSE))
     }

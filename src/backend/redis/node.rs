@@ -124,15 +124,17 @@ impl Node {
     pub(crate) fn handle_timeout(&mut self, now: Moment, locks: &Locks, events: &mut VecDeque<ClientEvent>) {
         self.link.handle_timeout(now);
         self.perform_actions(events);
-        if let Some(current) = self.link.current().and(self.connections.last_mut()) {
-            current.handle_timeout(now, self.settings.redial, !locks.is_empty());
+
+        let redial = self.settings.redial;
+        if let Some(current) = self.current_mut() {
+            current.handle_timeout(now, redial, !locks.is_empty());
         }
     }
 
     /// Returns the time at which [`Self::handle_timeout`] must be called next.
     pub(crate) fn poll_timeout(&self) -> Option<Moment> {
-        let current = self.link.current().and(self.connections.last());
-        current.map(Connection::poll_timeout).into_iter().chain(self.link.poll_timeout()).min()
+        let connection_timeout = self.current().map(Connection::poll_timeout);
+        connection_timeout.into_iter().chain(self.link.poll_timeout()).min()
     }
 
     /// Reads replies and advances a pending connect. Unless `events` is full, `cx` is woken when there is more to do.
@@ -140,12 +142,14 @@ impl Node {
         while (events.len() < MAX_UNHANDLED && self.read(cx)) || self.dial(cx, locks, events) {
             self.perform_actions(events);
         }
+
         while let Poll::Ready(Some(publication)) = self.publications.poll_recv(cx) {
             // Without a connection, the dropped receipt reports the failure.
-            if let Some(current) = self.link.current().and(self.connections.last_mut()) {
+            if let Some(current) = self.current_mut() {
                 current.publish(publication);
             }
         }
+
         self.flush(cx);
     }
 
@@ -155,22 +159,42 @@ impl Node {
         ClientEvent::Node(lock, event, detail)
     }
 
+    /// Returns the connection for new requests, which is the newest, or `None` while the link has none.
+    fn current(&self) -> Option<&Connection> {
+        if self.link.current().is_some() { self.connections.last() } else { None }
+    }
+
+    fn current_mut(&mut self) -> Option<&mut Connection> {
+        if self.link.current().is_some() { self.connections.last_mut() } else { None }
+    }
+
     /// Wraps a reply for its requester, and attaches the error detail.
     fn route_reply(&self, reply: Reply, requester: Requester) -> ClientEvent {
-        let failed = if let Outcome::Failed(kind) = reply.outcome { Some(kind) } else { None };
-        let detail = failed.and_then(|kind| self.detail(kind));
-        if let Some(kind) = failed.filter(|_| reply.sent < reply.received) {
-            let text = detail.as_ref().map(|failure| failure.text.as_str());
-            let elapsed_ms = millis(reply.received.since(reply.sent));
-            let message = if kind == Kind::Timeout { "a request timed out" } else { "no vote" };
-            debug!(node = self.name, op = reply.op.as_str(), kind = kind.as_str(), elapsed_ms, text, "{message}");
+        let mut detail = None;
+        if let Outcome::Failed(kind) = reply.outcome {
+            detail = self.detail(kind);
+            self.log_failed_request(&reply, kind, detail.as_deref());
         }
+
         match requester {
             Requester::Lock(lock, _) => ClientEvent::Reply(lock, reply, detail),
-            Requester::Plain(listener) => ClientEvent::Plain(PlainReply(listener, reply)),
+            Requester::Plain(listener) => ClientEvent::Plain(PlainReply { listener, reply }),
         }
     }
 
+    /// Logs a failed request, unless it failed immediately.
+    fn log_failed_request(&self, reply: &Reply, kind: Kind, detail: Option<&Failure>) {
+        if reply.received <= reply.sent {
+            return;
+        }
+
+        let text = detail.map(|failure| failure.text.as_str());
+        let elapsed_ms = millis(reply.received.since(reply.sent));
+        let message = if kind == Kind::Timeout { "a request timed out" } else { "no vote" };
+        debug!(node = self.name, op = reply.op.as_str(), kind = kind.as_str(), elapsed_ms, text, "{message}");
+    }
+
+    /// Returns the last failure if it is of this kind. Otherwise its text describes a different error.
     fn detail(&self, kind: Kind) -> ErrorDetail {
         self.last_failure.clone().filter(|failure| failure.kind == kind)
     }
@@ -182,10 +206,13 @@ impl Node {
             Poll::Pending => None,
         };
         let Some((id, incoming)) = self.connections.iter_mut().find_map(next) else { return false };
+
         let now = clock::now();
         match incoming {
             Incoming::Answer(response, detail) => {
-                self.last_failure = detail.or(self.last_failure.take());
+                if detail.is_some() {
+                    self.last_failure = detail;
+                }
                 self.link.handle_answer(now, id, response, true);
             }
             Incoming::OtherServer(response) => {
@@ -215,12 +242,16 @@ impl Node {
     fn dial(&mut self, cx: &mut Context<'_>, locks: &Locks, events: &mut VecDeque<ClientEvent>) -> bool {
         if std::mem::take(&mut self.wants_dial) {
             // The handshake uses the keys of a lock, so that a missing ACL permission is detected immediately.
-            self.opening.begin(self.settings.clone(), locks.any().cloned().unwrap_or_else(Scripts::plain));
+            let scripts = locks.any().cloned().unwrap_or_else(Scripts::plain);
+            self.opening.begin(self.settings.clone(), scripts);
         }
+
         let Poll::Ready(opened) = self.opening.poll(cx) else { return false };
         let now = clock::now();
         let took = now.since(self.opening.began);
-        let (op, elapsed_ms) = (Op::Connect.as_str(), millis(took));
+        let op = Op::Connect.as_str();
+        let elapsed_ms = millis(took);
+
         if let Err(failure) = self.handle_opened(now, opened) {
             let kind = failure.kind;
             debug!(node = self.name, op, kind = kind.as_str(), elapsed_ms, text = failure.text, "no connection");
@@ -233,17 +264,27 @@ impl Node {
         true
     }
 
+    /// Adds a new connection and reports it to the link. Fails if the connect has failed, or the server is unusable.
     fn handle_opened(&mut self, now: Moment, opened: Opened) -> Result<(), Failure> {
         let (wire, reached, server) = opened?;
+
+        // A server that hides its failovers cannot vote in elections, but plain locks can still use it.
         let unfit = server.hides_failover.then_some(Kind::UnseenFailover);
-        self.last_failure = match unfit.map(|kind| Failure::new(kind, "INFO shows no master_replid")) {
-            Some(failure) if !self.serves_plain => return Err(failure),
-            failure => failure.map(Arc::new),
-        };
+        if let Some(kind) = unfit {
+            let failure = Failure::new(kind, "INFO shows no master_replid");
+            if !self.serves_plain {
+                return Err(failure);
+            }
+            self.last_failure = Some(Arc::new(failure));
+        } else {
+            self.last_failure = None;
+        }
+
         let id = self.connections.last().map_or(0, |last| last.id + 1);
         let peer = Peer { run: server.run, replid: server.replid, evicts: server.evicts, unfit, trip: server.trip };
         self.connections.push(Connection::new(now, id, wire, server, self.settings.redial));
         let was_only_idle = self.link.handle_connected(now, id, peer);
+
         // Reconnect the subscription too, unless only an idle connection to the same address was replaced.
         if !was_only_idle || self.reached.borrow().as_ref() != Some(&reached) {
             self.reached.send_replace(Some(reached));

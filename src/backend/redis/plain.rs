@@ -17,7 +17,9 @@ static RELEASE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("sc
 
 /// Builds the command for an operation. A script is sent with EVAL if `with_source` is set, and otherwise with EVALSHA.
 pub(super) fn command(plain: &Plain, with_source: bool) -> Cmd {
-    let (key, value) = (&*plain.key, plain.value.as_str());
+    let key = &*plain.key;
+    let value = plain.value.as_str();
+
     match plain.step {
         Step::Acquire { ttl } => {
             let mut cmd = redis::cmd("SET");

@@ -139,8 +139,16 @@ const TOKEN_LIMIT: Token = 1 << 53;
 /// The builder of script calls for one lock.
 #[derive(Clone, Debug)]
 pub struct Scripts {
-    /// The lock name and the fingerprint of the node list. `None` for plain locks, whose operations carry their key.
-    target: Option<(LockName, Arc<str>)>,
+    /// `None` for plain locks, whose operations carry their key.
+    target: Option<Target>,
+}
+
+/// The lock that the scripts operate on.
+#[derive(Clone, Debug)]
+struct Target {
+    lock: LockName,
+    /// The fingerprint of the node list.
+    list: Arc<str>,
 }
 
 /// A script call, which can be encoded as EVALSHA or EVAL.
@@ -162,7 +170,7 @@ impl Scripts {
     /// Creates the builder from a precomputed fingerprint of the node list.
     #[must_use]
     pub(crate) fn with_list(lock: &LockName, list: Arc<str>) -> Self {
-        Self { target: Some((lock.clone(), list)) }
+        Self { target: Some(Target { lock: lock.clone(), list }) }
     }
 
     /// Creates a builder without a lock, for connections that serve only plain locks.
@@ -172,13 +180,13 @@ impl Scripts {
     }
 
     pub(crate) fn lock(&self) -> Option<&LockName> {
-        self.target.as_ref().map(|(lock, _)| lock)
+        self.target.as_ref().map(|target| &target.lock)
     }
 
     /// Returns the fingerprint of the node list (protocol rule 23).
     #[must_use]
     pub fn list(&self) -> &str {
-        self.target.as_ref().map_or("", |(_, list)| list)
+        self.target.as_ref().map_or("", |target| &target.list)
     }
 
     /// Returns the channel on which releases are announced.
@@ -248,15 +256,18 @@ impl Call<'_> {
         let mut cmd = Cmd::with_capacity(USUAL_ARGS, USUAL_SIZE + script.len());
         let keys = self.scripts.keys();
         cmd.arg(name).arg(script).arg(keys.len()).arg(keys);
+
+        // Each script lists the order of its arguments in its first comment.
         match self.what {
             Operation::Check { quarantine } | Operation::Observe { quarantine } => {
                 cmd.arg(quarantine_ms(*quarantine)).arg(self.run_id);
             }
             Operation::Acquire(claim) | Operation::Extend(claim) => {
                 let list = self.scripts.list();
+                let node_count = list.split(',').count();
                 cmd.arg(claim.owner.as_str()).arg(millis(claim.ttl)).arg(claim.token);
                 cmd.arg(quarantine_ms(claim.quarantine)).arg(self.run_id);
-                cmd.arg(list.split(',').count()).arg(list);
+                cmd.arg(node_count).arg(list);
             }
             Operation::Release { owner, token, ended, successor } => {
                 let ended = match ended {
@@ -312,19 +323,25 @@ fn script_of(what: &Operation) -> Option<&'static Script> {
 pub(crate) fn error_detail(what: &Operation, reply: &Value) -> String {
     let Value::ServerError(error) = reply else { return "an unexpected reply to a script".to_owned() };
     let text = error::text(error);
-    let denied = script_of(what).filter(|_| error::classify(&text) == Kind::Noperm);
-    match denied.and_then(|script| command_at(script.text, &text)) {
-        Some(command) => format!("{text} ({command})"),
-        None => text,
+
+    if let Some(script) = script_of(what)
+        && error::classify(&text) == Kind::Noperm
+        && let Some(command) = command_at(script.text, &text)
+    {
+        return format!("{text} ({command})");
     }
+    text
 }
 
 /// Returns the command at the script line that an error names: `@user_script:26`, or `@user_script: 26` before Redis
 /// 7.0.
 fn command_at<'a>(script: &'a str, error: &str) -> Option<&'a str> {
     let (_, position) = error.rsplit_once("@user_script:")?;
-    let number = position.trim_start().split(|c: char| !c.is_ascii_digit()).next()?.parse::<usize>().ok()?;
-    let (_, call) = script.lines().nth(number.checked_sub(1)?)?.split_once("call('")?;
+    let digits = position.trim_start().split(|c: char| !c.is_ascii_digit()).next()?;
+    let line_number: usize = digits.parse().ok()?;
+
+    let line = script.lines().nth(line_number.checked_sub(1)?)?;
+    let (_, call) = line.split_once("call('")?;
     call.split('\'').next()
 }
 
@@ -335,8 +352,13 @@ const OTHER_MARKER: &str = "2";
 #[must_use]
 pub(crate) fn found_other_marker(what: &Operation, reply: &Value) -> bool {
     let is_marking = matches!(what, Operation::Check { .. } | Operation::Acquire(_) | Operation::Extend(_));
-    let mark = || bytes(reply).ok()?.split(|byte| *byte == b' ').nth(1);
-    is_marking && mark() == Some(OTHER_MARKER.as_bytes())
+    if !is_marking {
+        return false;
+    }
+
+    let Ok(answer) = bytes(reply) else { return false };
+    let quarantined = answer.split(|byte| *byte == b' ').nth(1);
+    quarantined == Some(OTHER_MARKER.as_bytes())
 }
 
 /// Parses the reply to a request. A malformed reply is [`Kind::Protocol`].
@@ -345,6 +367,7 @@ pub fn outcome(what: &Operation, reply: &Value) -> Outcome {
     if let Value::ServerError(error) = reply {
         return Outcome::Failed(error::classify(&error::text(error)));
     }
+
     let read = match what {
         Operation::Check { .. } | Operation::Observe { .. } | Operation::Acquire(_) | Operation::Extend(_) => {
             read_answer(what, reply).map(Outcome::Answer)
@@ -358,8 +381,10 @@ pub fn outcome(what: &Operation, reply: &Value) -> Outcome {
 
 /// Parses the format of `script/answer.lua`.
 fn read_answer(what: &Operation, reply: &Value) -> Result<Answer, Kind> {
+    // The tenth field is the owner, which may contain spaces.
     let mut parts = bytes(reply)?.splitn(10, |byte| *byte == b' ');
     let mut part = || parts.next().and_then(|part| std::str::from_utf8(part).ok()).ok_or(Kind::Protocol);
+
     let verdict = read_verdict(what, part()?)?;
     let quarantined = match part()? {
         "0" => false,
@@ -367,24 +392,36 @@ fn read_answer(what: &Operation, reply: &Value) -> Result<Answer, Kind> {
         _ => return Err(Kind::Protocol),
     };
     let quarantined = if has(Bug::NoQuarantine) { false } else { quarantined };
+
     let owner_token = match part()? {
         "" => None,
         token => Some(read_token(token)?),
     };
     let left = match part()? {
+        // The key has no expiry.
         "-1" => None,
         millis => Some(Duration::from_millis(number(millis)?)),
     };
-    let (token, over) = (read_token(part()?)?, read_token(part()?)?);
+    let token = read_token(part()?)?;
+    let over = read_token(part()?)?;
     let ttl = Duration::from_millis(number(part()?)?);
     let time_us = read_time(part()?)?;
-    let run = part()?;
-    let is_run = run.len() == 12 && run.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let run = u64::from_str_radix(run, 16).ok().filter(|_| is_run).ok_or(Kind::Protocol)?;
+    let run = read_run(part()?)?;
+
     // A foreign owner's value can be any bytes.
     let owner = String::from_utf8_lossy(parts.next().ok_or(Kind::Protocol)?);
     let owner = (!owner.is_empty()).then(|| Owner::found(&owner));
-    Ok(Answer { verdict, owner, owner_token, left, token, over, ttl, time_us, run: RunId(run), quarantined })
+
+    Ok(Answer { verdict, owner, owner_token, left, token, over, ttl, time_us, run, quarantined })
+}
+
+/// Parses the first twelve hex digits of a `run_id`.
+fn read_run(text: &str) -> Result<RunId, Kind> {
+    let is_run = text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if !is_run {
+        return Err(Kind::Protocol);
+    }
+    u64::from_str_radix(text, 16).map(RunId).map_err(|_| Kind::Protocol)
 }
 
 /// Parses a verdict, and rejects those that are impossible for the request.
@@ -423,8 +460,15 @@ fn read_survey(reply: &Value) -> Result<Outcome, Kind> {
         [list, subscribers] => (list, Some(subscribers)),
         _ => return Err(Kind::Protocol),
     };
-    let list = permitted(list)?.map(read_list).transpose()?.flatten();
-    let subscribers = subscribers.map(permitted).transpose()?.flatten().map(read_count).transpose()?;
+
+    let list = match permitted(list)? {
+        Some(list) => read_list(list)?,
+        None => None,
+    };
+    let subscribers = match subscribers {
+        Some(reply) => permitted(reply)?.map(read_count).transpose()?,
+        None => None,
+    };
     Ok(Outcome::Survey { subscribers, list })
 }
 
@@ -464,8 +508,11 @@ fn lossy_text(value: &Value) -> Result<String, Kind> {
 }
 
 fn number(text: &str) -> Result<u64, Kind> {
-    let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| is_number).ok_or(Kind::Protocol)
+    // `parse` alone would accept a leading `+`.
+    if !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(Kind::Protocol);
+    }
+    text.parse().map_err(|_| Kind::Protocol)
 }
 
 /// Parses a node's time. Values from 2^53 microseconds (the year 2255) are rejected: Lua cannot represent them, and the

@@ -182,14 +182,17 @@ impl NodeUrl {
         if text.starts_with(user_text::QUOTES) {
             return Err(NodeUrlError::Quoted);
         }
+
         let (transport, rest) = split_scheme(text).ok_or(NodeUrlError::Scheme)?;
         if has_scheme(rest) {
             return Err(NodeUrlError::SecondUrl);
         }
+
         let rest = &if transport == Transport::Unix { rest.to_owned() } else { without_line_ends(rest) };
         if rest.contains(char::is_control) {
             return Err(NodeUrlError::Control);
         }
+
         match transport {
             Transport::Tcp => Self::parse_tcp(rest, false),
             Transport::Tls => Self::parse_tcp(rest, true),
@@ -199,6 +202,7 @@ impl NodeUrl {
 
     fn parse_tcp(rest: &str, tls: bool) -> Result<Self, NodeUrlError> {
         check_raw(rest)?;
+
         let (authority, tail) = split_authority(rest);
         let (user, host_port) = authority.rsplit_once('@').unwrap_or(("", authority));
         let (host, port) = split_port(host_port)?;
@@ -207,6 +211,7 @@ impl NodeUrl {
             None if is_host_name(host) => host.to_ascii_lowercase(),
             None => return Err(NodeUrlError::Host),
         };
+
         if tail.contains('?') {
             return Err(NodeUrlError::Parameters);
         }
@@ -214,6 +219,7 @@ impl NodeUrl {
             "" => 0,
             number => parse_db(number)?,
         };
+
         let (username, password) = user.split_once(':').unwrap_or((user, ""));
         let username = Some(decode(username)?).filter(|name| !name.is_empty());
         let is_password_decoded = password.contains('%');
@@ -222,6 +228,7 @@ impl NodeUrl {
             return Err(NodeUrlError::PasswordTooLong);
         }
         let password = Some(input::password(&password)).filter(|password| !password.is_empty()).map(Secret::new);
+
         let is_user_alone = !user.is_empty() && !user.contains(':');
         let address = Self::without_user(Endpoint::Tcp { host, port, tls }, db);
         Ok(Self { username, password, is_password_decoded, is_user_alone, ..address })
@@ -234,6 +241,7 @@ impl NodeUrl {
             None => 0,
             Some(query) => parse_db(query.strip_prefix("db=").ok_or(NodeUrlError::Parameters)?)?,
         };
+
         if !path.starts_with('/') {
             return Err(NodeUrlError::Socket);
         }
@@ -242,6 +250,7 @@ impl NodeUrl {
         if path.contains(char::is_control) {
             return Err(NodeUrlError::Socket);
         }
+
         Ok(Self::without_user(Endpoint::Unix(path.into()), db))
     }
 
@@ -329,7 +338,9 @@ fn has_scheme(rest: &str) -> bool {
 /// Removes newlines before the `:`, `@` or `/` that ends a URL component. They appear when Kubernetes substitutes a
 /// Secret value that ends in a newline. Other newlines stay, and are rejected later.
 fn without_line_ends(rest: &str) -> String {
-    let (user_end, name_end) = (rest.rfind('@').unwrap_or(0), rest.find(':'));
+    let user_end = rest.rfind('@').unwrap_or(0);
+    let name_end = rest.find(':');
+
     let mut kept = String::with_capacity(rest.len());
     for (at, ch) in rest.char_indices() {
         let is_after_user = at >= user_end && matches!(ch, '@' | ':' | '/');
@@ -347,10 +358,12 @@ fn check_raw(rest: &str) -> Result<(), NodeUrlError> {
     if rest.contains('#') {
         return Err(NodeUrlError::Raw('#'));
     }
+
     let (authority, tail) = split_authority(rest);
     if tail.contains('@') {
         return Err(NodeUrlError::Raw(if tail.starts_with('?') { '?' } else { '/' }));
     }
+
     let (user, host) = authority.rsplit_once('@').map_or(("", authority), |(user, host)| (user, host));
     if user.contains('@') {
         return Err(NodeUrlError::Raw('@'));
@@ -361,6 +374,7 @@ fn check_raw(rest: &str) -> Result<(), NodeUrlError> {
     if !is_percent_encoded(rest) {
         return Err(NodeUrlError::Raw('%'));
     }
+
     let is_separator = |ch: char| ch.is_whitespace() || "\"',;|\\".contains(ch);
     if host.contains(is_separator) || tail.contains(is_separator) {
         return Err(NodeUrlError::Separator);
@@ -406,8 +420,10 @@ pub(crate) fn is_host_name(name: &str) -> bool {
 }
 
 fn parse_db(number: &str) -> Result<u32, NodeUrlError> {
-    let is_number = number.bytes().all(|byte| byte.is_ascii_digit());
-    number.parse().ok().filter(|_| is_number).ok_or(NodeUrlError::Database)
+    if !number.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(NodeUrlError::Database);
+    }
+    number.parse().map_err(|_| NodeUrlError::Database)
 }
 
 fn decode(text: &str) -> Result<String, NodeUrlError> {

@@ -62,9 +62,10 @@ impl Credentials {
         } else {
             kind
         };
-        match self.hint().filter(|_| kind.general() == Kind::Auth) {
-            Some(mistake) => Failure::new(kind, format!("{text} ({mistake})")),
-            None => Failure::new(kind, text),
+
+        match self.hint() {
+            Some(mistake) if kind.general() == Kind::Auth => Failure::new(kind, format!("{text} ({mistake})")),
+            Some(_) | None => Failure::new(kind, text),
         }
     }
 

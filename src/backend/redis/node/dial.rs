@@ -155,6 +155,7 @@ async fn secure(
     if !with_tls {
         return Ok(Wire::new(stream));
     }
+
     let handshake = async {
         let files = files.clone();
         let client = spawn_blocking(move || tls::client(&files))
@@ -164,6 +165,7 @@ async fn secure(
         let connect = TlsConnector::from(client.config.clone()).connect(name, stream);
         connect.await.map_err(|error| client.failure(&error))
     };
+
     // A plaintext server takes the ClientHello for an incomplete command and waits, so a timeout suggests a wrong
     // scheme.
     Ok(Wire::new(budget.wait(Kind::Tls, "the TLS handshake (does the server speak TLS there?)", handshake).await?))

@@ -167,25 +167,30 @@ impl Profile {
             batch.add("INFO", &[section]);
         }
         batch.add_script(&scripts.probe());
+
         let began = clock::now();
         let replies = batch.send(wire).await?;
         let mut profile = Self { trip: clock::now().since(began), ..Self::default() };
         let [login @ .., server, again, replication, memory, cluster, probe] = replies.as_slice() else {
             return Err(unanswered());
         };
+
         let (auth, select) = login.split_at(usize::from(credentials.auth().is_some()));
         auth.iter().try_for_each(|reply| expect_ok("AUTH", reply))?;
         let no_database = select.first().and_then(|reply| expect_ok("SELECT", reply).err());
+
         let sections = [server, again, replication, memory, cluster].map(info_text);
         profile.info = sections.iter().flatten().copied().collect::<Vec<_>>().join("\n");
         let no_info = sections.into_iter().find_map(Result::err);
         if let Some(failure) = no_database.iter().chain(&no_info).find(|failure| rejects_client(failure.kind)) {
             return Err(failure.clone());
         }
+
         let info = Info(&profile.info);
         if let Some(fault) = wrong_kind(&info).or(no_database) {
             return Ok(Self { faults: vec![fault], is_unfit: true, ..profile });
         }
+
         let in_script = text("EVAL", probe);
         let faults = match no_info {
             Some(failure) => vec![Some(failure)],
@@ -215,6 +220,7 @@ impl Profile {
         let identity = ServerIdentity::of(run_id, &info);
         let needs_promotions = !settings.url.may_fail_over_unseen;
         let needs_run_id = self.has_info_in_scripts == Some(false) && !run_id.is_empty();
+
         Server {
             run: RunId(run),
             run_source: if needs_run_id { RunSource::Argument } else { RunSource::Info { needs_promotions } },
@@ -328,5 +334,5 @@ pub(super) fn info_text(reply: &Value) -> Result<&str, Failure> {
 fn leading_hex(text: &str, digits: usize) -> Option<u64> {
     let head = text.get(..digits)?;
     let is_hex = head.bytes().all(|byte| byte.is_ascii_hexdigit());
-    u64::from_str_radix(head, 16).ok().filter(|_| is_hex)
+    if is_hex { u64::from_str_radix(head, 16).ok() } else { None }
 }

@@ -48,7 +48,8 @@ impl Opening {
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Opened> {
         let Some(connecting) = &mut self.connecting else { return Poll::Pending };
         let (resolver, opened) = *ready!(connecting.as_mut().poll(cx));
-        (self.connecting, self.resolver) = (None, resolver);
+        self.connecting = None;
+        self.resolver = resolver;
         Poll::Ready(opened)
     }
 }

@@ -94,21 +94,25 @@ impl Probe {
         let (mut wire, reached) = dial(&settings.url, &settings.tls, &mut Resolver::default(), budget).await?;
         let profile = Profile::read(&mut wire, settings, scripts);
         let mut profile = budget.wait(Kind::Timeout, "the server's first answer", profile).await?;
+
         let server = profile.server(settings);
         // The handshake does not report this, because plain locks can use such a server.
         if server.hides_failover && profile.has_info_in_scripts.is_some() && !profile.info().0.is_empty() {
             profile.faults.push(Failure::new(Kind::UnseenFailover, "INFO shows no master_replid"));
         }
+
         // Two more round trips follow, and the node may be distant or busy.
         let budget = Budget::new(settings.connect_timeout);
         let whoami = budget.wait(Kind::Timeout, "ACL WHOAMI", call(&mut wire, "ACL", &["WHOAMI"])).await?;
         let named = settings.url.username.as_deref().or(settings.username.as_deref());
         let user = text("ACL", &whoami).ok().or(named).unwrap_or("default").to_owned();
+
         let mut lock = None;
         if !profile.is_unfit {
             let asked = query_lock(&mut wire, scripts, quarantine, &server, &user);
             lock = Some(budget.wait(Kind::Timeout, "the answer to all questions", asked).await?);
         }
+
         let address = if let Reached::Tcp(address) = reached { Some(address.ip()) } else { None };
         Ok((Self { wire, timeout: settings.node_timeout }, Facts { address, user, profile, lock }))
     }
@@ -158,7 +162,10 @@ pub async fn rejection(settings: &NodeSettings, scripts: &Scripts) -> Option<Kin
 /// Queries other uses of the node. Opens a separate connection, because a proxy may disconnect on these commands.
 pub async fn usage(settings: &NodeSettings, scripts: &Scripts) -> Usage {
     let mut usage = Usage::default();
-    if let (Some(lock), Ok(mut wire)) = (scripts.lock(), connect(settings).await) {
+    let connected = connect(settings).await;
+    if let Some(lock) = scripts.lock()
+        && let Ok(mut wire) = connected
+    {
         let asked = usage.ask(&mut wire, settings.url.db, lock);
         // Partial results are kept.
         let _ = Budget::new(settings.connect_timeout).wait(Kind::Timeout, "INFO and CONFIG", asked).await;
@@ -193,6 +200,7 @@ async fn query_lock(
     let [lock, state] = &keys[..] else { return Err(unanswered()) };
     let what = Operation::Observe { quarantine };
     let run = server.run_source.argument(&server.identity, false);
+
     let mut batch = Batch::default();
     batch.add_script(&scripts.call(&what, &run).expect("an observation is a script").whole());
     batch.add_script(&scripts.permission_probe());
@@ -204,17 +212,20 @@ async fn query_lock(
     // These commands have side effects, so use ACL DRYRUN, which only administrators may call.
     batch.add("ACL", &["DRYRUN", user, "DEL", lock]);
     batch.add("ACL", &["DRYRUN", user, "PUBLISH", &scripts.channel(), "0"]);
+
     let replies = batch.send(wire).await?;
     let [seen, permission_probe, by_sha, fields, lock_type, state_type, may_delete, may_publish] = replies.as_slice()
     else {
         return Err(unanswered());
     };
+
     let state = read_state(fields);
     let (mut denied, rejections) = read_permissions(permission_probe);
     denied.extend(state.as_ref().is_err_and(|failure| failure.kind == Kind::Noperm).then(|| "hmget".to_owned()));
     denied.extend(is_dry_run_denied(may_delete).then(|| "del".to_owned()));
     denied.sort_unstable();
     denied.dedup();
+
     Ok(LockFacts {
         seen: read_seen(&what, seen),
         state,
@@ -242,14 +253,17 @@ const EXPECTED_ERRORS: [(&str, &str); 3] =
 
 /// Parses the reply to the permission probe into denied commands and other errors.
 fn read_permissions(reply: &Value) -> (Vec<String>, Vec<Failure>) {
-    let (mut denied, mut rejections): (Vec<String>, Vec<Failure>) = (Vec::new(), Vec::new());
     if let Value::ServerError(error) = reply {
-        return (denied, vec![Failure::from_server(error)]);
+        return (Vec::new(), vec![Failure::from_server(error)]);
     }
+
+    let mut denied: Vec<String> = Vec::new();
+    let mut rejections: Vec<Failure> = Vec::new();
     for line in reply.as_sequence().unwrap_or_default() {
         let Value::BulkString(line) = line else { continue };
         let line = String::from_utf8_lossy(line);
         let Some((name, text)) = line.split_once(' ') else { continue };
+
         // These errors have the same form as script errors before Redis 7.0.
         let kind = error::classify(&format!("ERR Error running script: {text}"));
         let is_expected = EXPECTED_ERRORS.iter().any(|(command, part)| *command == name && text.contains(part));
@@ -257,6 +271,7 @@ fn read_permissions(reply: &Value) -> (Vec<String>, Vec<Failure>) {
         if is_expected || kind == Kind::Wrongtype {
             continue;
         }
+
         let is_known = |known: &Failure| known.kind == kind;
         if kind == Kind::Noperm {
             denied.push(name.to_owned());

@@ -51,11 +51,14 @@ pub enum ClientEvent {
 
 /// A reply, and its receiver.
 #[derive(Debug)]
-pub struct PlainReply(pub(super) Arc<dyn Listen>, pub(super) Reply);
+pub struct PlainReply {
+    pub(super) listener: Arc<dyn Listen>,
+    pub(super) reply: Reply,
+}
 
 impl PlainReply {
     /// Delivers the reply. This may wake a task on another thread, so the caller must not hold a mutex.
     pub(crate) fn deliver(&self) {
-        self.0.deliver(&self.1);
+        self.listener.deliver(&self.reply);
     }
 }

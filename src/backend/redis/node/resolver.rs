@@ -59,6 +59,7 @@ impl Resolver {
         if let Ok(found) = timeout(fallback_delay, &mut both).await {
             return found;
         }
+
         // Try IPv4 first: on an IPv4-only network, a fast AAAA response must not become the whole result.
         let mut v4 = pin!(self.v4.ask(host, port).fuse());
         let without_v6 = async {
@@ -71,6 +72,7 @@ impl Resolver {
         if let Ok(found) = timeout(fallback_delay, without_v6).await {
             return found;
         }
+
         tokio::select! {
             biased;
             found = &mut both => found,
@@ -103,11 +105,14 @@ impl Lookup {
         {
             return Ok(found);
         }
+
         // Repeat a query that has failed or gone stale since the last connect.
-        let (name, family) = (host.to_owned(), self.family);
+        let name = host.to_owned();
+        let family = self.family;
         let running = self.running.get_or_insert_with(|| spawn_blocking(move || look_up(&name, port, family)));
         let found = running.await;
         self.running = None;
+
         match found {
             Ok(Ok(addresses)) if addresses.is_empty() => Err(Failure::new(Kind::Dns, "the name has no address")),
             Ok(Ok(addresses)) => Ok(addresses),

@@ -79,6 +79,7 @@ async fn keep_subscribed(
             }
             continue;
         };
+
         let failure = tokio::select! {
             // The main connection was replaced, possibly by one to another server, so reconnect too.
             changed = reached.changed() => {
@@ -91,6 +92,7 @@ async fn keep_subscribed(
         };
         listener.end();
         debug!(node = settings.url.name(), kind = failure.kind.as_str(), text = failure.text, "no wake-ups");
+
         // If the server denies subscriptions, wait until the main connection is replaced. Otherwise retry at the node's
         // reconnect interval.
         let is_denied = matches!(failure.kind.general(), Kind::Noperm | Kind::Unsupported);
@@ -117,6 +119,7 @@ async fn listen(
     let all = wakes.begin(listener);
     let mut ping_lock = all.first().cloned();
     channels.send("SUBSCRIBE", &all).await?;
+
     loop {
         tokio::select! {
             read = tokio::time::timeout(channels.silent_until.since(clock::now()), channels.next()) => match read {
@@ -191,14 +194,17 @@ impl Channels {
         if locks.is_empty() {
             return Ok(());
         }
+
         let mut bytes = Vec::new();
         for locks in locks.chunks(MAX_CHANNELS) {
             let mut command = redis::cmd(command);
             command.arg(locks.iter().map(LockName::channel).collect::<Vec<String>>());
             command.write_packed_command(&mut bytes);
         }
+
         let writing = async { self.wire.send(&bytes).await.map_err(|error| Failure::from_io(&error)) };
         Budget::new(self.reply_timeout).wait(Kind::Timeout, "the subscription", writing).await?;
+
         if self.unconfirmed == 0 {
             self.silent_until = clock::now() + self.reply_timeout;
         }
@@ -220,17 +226,21 @@ impl Channels {
             if !failure.text.to_ascii_lowercase().contains("unsubscribe") {
                 return Err(failure);
             }
+
             // Keep the connection for the other locks. One error replaces any number of confirmations.
             self.stale.get_or_insert(0);
-            (self.unconfirmed, self.silent_until) = (0, clock::now() + IDLE_TIMEOUT);
+            self.unconfirmed = 0;
+            self.silent_until = clock::now() + IDLE_TIMEOUT;
             return Ok(None);
         }
+
         let Value::Array(parts) = &value else { return Ok(None) };
         let [Value::BulkString(kind), Value::BulkString(channel), text] = parts.as_slice() else { return Ok(None) };
         if kind != b"message" {
             self.unconfirmed = self.unconfirmed.saturating_sub(1);
         }
         self.silent_until = clock::now() + if self.unconfirmed > 0 { self.reply_timeout } else { IDLE_TIMEOUT };
+
         let Value::BulkString(text) = text else { return Ok(None) };
         Ok((kind == b"message").then(|| [channel, text].map(|part| String::from_utf8_lossy(part).into_owned())))
     }

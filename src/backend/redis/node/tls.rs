@@ -80,9 +80,11 @@ impl TlsFiles {
     fn ca_certificates(&self) -> Result<Option<(RootCertStore, Vec<CertificateDer<'static>>)>, TlsFileError> {
         let Some(path) = &self.ca else { return Ok(None) };
         let fault = |err| TlsFileError { flag: CA_FLAG, err };
-        let (mut roots, mut given) = (RootCertStore::empty(), Vec::new());
         let certificates = certificates(path).map_err(fault)?;
         let only_p521 = certificates.iter().all(|(_, der)| contains(der, &P521));
+
+        let mut roots = RootCertStore::empty();
+        let mut given = Vec::new();
         for (line, der) in certificates {
             if only_p521 {
                 return Err(fault(TlsFileFault::P521(line)));
@@ -134,6 +136,7 @@ fn private_key(path: &Path, provider: &CryptoProvider) -> Result<Arc<dyn Signing
 /// and a renewed certificate for the key, only the valid one is kept.
 fn chain_of(key: &dyn SigningKey, mut chain: Vec<CertificateDer<'static>>) -> Option<Vec<CertificateDer<'static>>> {
     let Some(public) = key.public_key() else { return Some(chain) };
+
     let now = UnixTime::now();
     let is_own = |certificate: &CertificateDer<'_>| contains(certificate, &public);
     // If the dates cannot be parsed, leave the decision to the server.
@@ -141,6 +144,7 @@ fn chain_of(key: &dyn SigningKey, mut chain: Vec<CertificateDer<'static>>) -> Op
     if chain.iter().any(|certificate| is_own(certificate) && is_valid(certificate)) {
         chain.retain(|certificate| !is_own(certificate) || is_valid(certificate));
     }
+
     let own = chain.iter().position(is_own)?;
     if own + 1 == chain.len() {
         chain.reverse();
@@ -203,6 +207,7 @@ pub(super) fn client(files: &TlsFiles) -> Result<Client, Failure> {
         None => (system_roots(), Vec::new()),
     };
     let identity = files.identity(&provider).map_err(TlsFileError::into_failure)?;
+
     let standard = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build();
     let standard = standard
         .map_err(|_| Failure::new(Kind::Tls, format!("this system has no trusted CA certificates: set {CA_FLAG}")))?;
@@ -211,6 +216,7 @@ pub(super) fn client(files: &TlsFiles) -> Result<Client, Failure> {
         .map_err(|error| Failure::new(Kind::Tls, error.to_string()))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(Verifier { standard, given }));
+
     let no_certificate = Arc::new(NoCertificate::default());
     let config = builder.with_client_cert_resolver(match identity {
         None => Arc::clone(&no_certificate) as Arc<dyn ResolvesClientCert>,

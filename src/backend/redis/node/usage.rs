@@ -35,9 +35,11 @@ impl Usage {
                 self.other_database = Some(database);
             }
         }
+
         let commands = call(wire, "INFO", &["commandstats"]).await?;
         // Commands with only rejected calls are listed too.
         self.has_swapped = Info(text_of(&commands)).get("cmdstat_swapdb").is_some_and(|is| !is.starts_with("calls=0,"));
+
         if let Value::Array(setting) = call(wire, "CONFIG", &["GET", "repl-backlog-ttl"]).await? {
             let seconds = setting.last().and_then(|seconds| text_of(seconds).parse().ok());
             self.backlog_ttl = seconds.filter(|seconds| *seconds > 0).map(Duration::from_secs);

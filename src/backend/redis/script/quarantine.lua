@@ -1,6 +1,7 @@
 -- Checks the marker, and starts a quarantine if the node is new to the lock (rule 2).
--- Reads: QUARANTINE, and the locals of `state.lua` and `server.lua`.
--- Sets: born, quarantine (the milliseconds left), quarantined.
+-- Reads: QUARANTINE, state, writes, holder, known_run, known_promotion, last_owner, grant, token, over, ttl, till,
+-- version, run, short_run, promoted, may_mark, time_us, now.
+-- Reads and sets: born. Sets: quarantine (the milliseconds left), quarantined.
 
 -- The state of a later version must not be changed, so answer here, in the format of `answer.lua`.
 if version ~= '1' and tonumber(version) > 1 then

@@ -1,5 +1,6 @@
 -- Decides whether a quarantine or another owner stops the operation (rules 3 to 5).
--- Reads: WHAT, HELD, OWNER, an extend's token in ARGV, now, quarantine, and the locals of `state.lua`.
+-- Reads: WHAT, HELD, OWNER, an extend's token in ARGV, lock, state, writes, holder, last_owner, over, ttl, till, now,
+-- quarantine.
 -- Sets: verdict (nil if the operation may proceed), owner, left (the minimum time left).
 local verdict = nil
 local owner = ''

@@ -38,6 +38,7 @@ impl Batch {
     /// that reason is reported instead of the write error.
     pub(crate) async fn send(self, wire: &mut Wire) -> Result<Vec<Value>, Failure> {
         let written = wire.send(&self.bytes).await;
+
         let mut replies = Vec::with_capacity(self.names.len());
         for at in 0..self.names.len() {
             match wire.value().await {
@@ -50,6 +51,7 @@ impl Batch {
                     if wire.wants_tls() {
                         return Err(Failure::new(Kind::Tls, "the server wants TLS: use rediss://"));
                     }
+
                     let kind = error::classify_client(&error);
                     let is_tls = kind.general() == Kind::Tls;
                     let cause = match written {
@@ -58,9 +60,11 @@ impl Batch {
                         Err(error) if !is_tls => error.to_string(),
                         Ok(()) | Err(_) => error.to_string(),
                     };
+
                     // A TLS error shows that TLS is already in use, so the hint would be wrong.
                     let is_silent = replies.is_empty() && !is_tls;
                     let hint = if is_silent { " (if the server speaks TLS, use rediss://)" } else { "" };
+
                     // List all unanswered commands, because any of them may have made a proxy close the connection.
                     let mut after: Vec<&str> = self.names[at..].to_vec();
                     after.dedup();

@@ -39,18 +39,29 @@ pub(crate) struct Listing {
 
 /// Sends request `number` through all nodes at once. Each process answers it once, on one of them.
 pub(crate) async fn list(lock: &LockName, nodes: &[Callee], number: u64) -> Listing {
-    let (mut listing, mut streams) = (Listing::default(), Vec::new());
-    for (node, asked) in nodes.iter().zip(join_all(nodes.iter().map(|node| ask(lock, node, number))).await) {
-        match asked {
-            Ok((channels, subscribers)) => {
-                listing.unanswered = listing.unanswered.max(subscribers);
-                let next = async |mut channels: Channels| Some((channels.next().await.ok()?, channels));
+    let results = join_all(nodes.iter().map(|node| ask(lock, node, number))).await;
+
+    let mut listing = Listing::default();
+    let mut streams = Vec::new();
+    for (node, result) in nodes.iter().zip(results) {
+        match result {
+            Ok(Subscribed { channels, other_subscribers }) => {
+                // A process subscribes on every node and answers once, so the counts must not be added.
+                listing.unanswered = listing.unanswered.max(other_subscribers);
+
+                // A node's stream ends at its first error.
+                let next = async |mut channels: Channels| {
+                    let message = channels.next().await.ok()?;
+                    Some((message, channels))
+                };
                 streams.push(Box::pin(stream::unfold(channels, next)));
             }
             Err(failure) => listing.failures.push((node.settings.url.name(), failure)),
         }
     }
-    let messages = stream::select_all(streams).filter_map(async |message| message.map(|[_, text]| text));
+
+    // Merge the streams, and skip the values that are not messages, such as the confirmation of a subscription.
+    let messages = stream::select_all(streams).filter_map(async |message| message.map(|[_channel, text]| text));
     listing.collect(pin!(messages), number).await;
     listing
 }
@@ -59,13 +70,16 @@ impl Listing {
     /// Reads the answers to request `number`, until all have arrived or the remaining processes are silent.
     async fn collect(&mut self, mut messages: Pin<&mut impl Stream<Item = String>>, number: u64) {
         let prefix = format!("{LISTED}{number}\n");
-        let patience = ANSWER_TIMEOUT + pause_after_answer(self.unanswered);
+        let answer_timeout = ANSWER_TIMEOUT + pause_after_answer(self.unanswered);
         let ends_at = clock::now() + Topic::List.max_wait() + ANSWER_TIMEOUT;
         let mut heard_at = clock::now();
+
         loop {
-            let wait = if self.unanswered > 0 { patience } else { LINGER };
-            let left = ends_at.min(heard_at + wait).since(clock::now());
+            let max_silence = if self.unanswered > 0 { answer_timeout } else { LINGER };
+            let wait_until = ends_at.min(heard_at + max_silence);
+            let left = wait_until.since(clock::now());
             let Ok(Some(message)) = timeout(left, messages.next()).await else { return };
+
             if let Some(lines) = message.strip_prefix(&prefix) {
                 self.unanswered = self.unanswered.saturating_sub(1);
                 self.replicas.extend(lines.split('\n').filter_map(ReplicaInfo::parse));
@@ -74,6 +88,8 @@ impl Listing {
                 // The processes answer requests in turn, and are still busy with an earlier one.
                 heard_at = clock::now();
             }
+
+            // `timeout` does not fire while messages are ready, so a flood needs its own limits.
             if ends_at <= clock::now() || self.replicas.len() >= MAX_REPLICAS {
                 return;
             }
@@ -81,15 +97,24 @@ impl Listing {
     }
 }
 
-/// Subscribes and sends the request on one node. Returns the subscription and the number of other subscribers.
-async fn ask(lock: &LockName, node: &Callee, number: u64) -> Result<(Channels, usize), Failure> {
+/// The subscription on a node that has published the request.
+struct Subscribed {
+    channels: Channels,
+    /// The number of receivers of the request, without this subscription.
+    other_subscribers: usize,
+}
+
+/// Subscribes and sends the request on one node.
+async fn ask(lock: &LockName, node: &Callee, number: u64) -> Result<Subscribed, Failure> {
     let mut caller = Caller::connect(node, lock).await?;
     let subscribers = caller.count_subscribers().await?;
     if subscribers > MAX_SUBSCRIBERS {
         let text = format!("{subscribers} processes use this lock, and at most {MAX_SUBSCRIBERS} can be listed");
         return Err(Failure::new(Kind::Unsupported, text));
     }
+
+    // Subscribe first, so that no answer is missed.
     let channels = caller.subscribe().await?;
     let receivers = caller.publish(&format!("{LIST}{number}")).await?;
-    Ok((channels, receivers.saturating_sub(1)))
+    Ok(Subscribed { channels, other_subscribers: receivers.saturating_sub(1) })
 }

@@ -114,6 +114,7 @@ impl Responder<'_> {
         if answered.contains(&number) {
             return Ok(0);
         }
+
         let mut answer = format!("{LISTED}{number}\n");
         for replica in self.wakes.replicas(channel) {
             // Subscribers drop their connection after a message that exceeds their limit.
@@ -121,6 +122,7 @@ impl Responder<'_> {
                 answer += &format!("{replica}\n");
             }
         }
+
         let subscribers = self.publish(channel, &answer).await?;
         answered.push_front(number);
         answered.truncate(MAX_ANSWERED);

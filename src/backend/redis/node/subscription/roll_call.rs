@@ -37,13 +37,20 @@ pub(crate) async fn identities_if_absent(
 /// Runs the roll call on one node.
 async fn call(wanted: &Identity, lock: &LockName, node: &Callee) -> Option<BTreeSet<String>> {
     let mut caller = Caller::connect(node, lock).await.ok()?;
-    caller.count_subscribers().await.ok().filter(|listeners| *listeners <= MAX_LISTENERS)?;
+    if caller.count_subscribers().await.ok()? > MAX_LISTENERS {
+        return None;
+    }
+
     let mut channels = caller.subscribe().await.ok()?;
     let number = random::number().ok()?;
     let receivers = caller.publish(&format!("call {number}")).await.ok()?;
+
     // This connection is a receiver too.
     let mut missing = receivers.checked_sub(1)?;
-    let (mut all, prefix, deadline) = (BTreeSet::new(), format!("here {number} "), clock::now() + REPLY_TIMEOUT);
+    let mut all = BTreeSet::new();
+    let prefix = format!("here {number} ");
+    let deadline = clock::now() + REPLY_TIMEOUT;
+
     // Wait until the deadline even if no response is missing, because a proxy may count only some of the receivers.
     while let Ok(received) = timeout(deadline.since(clock::now()), channels.next()).await {
         let [_, message] = received.ok()?.unwrap_or_default();
@@ -54,5 +61,6 @@ async fn call(wanted: &Identity, lock: &LockName, node: &Callee) -> Option<BTree
             return None;
         }
     }
+
     (missing == 0).then_some(all)
 }

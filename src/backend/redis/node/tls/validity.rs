@@ -42,7 +42,8 @@ fn seconds(tag: u8, text: &[u8]) -> Option<i64> {
 }
 
 fn number(digits: &str) -> Option<i64> {
-    digits.parse().ok().filter(|_| digits.bytes().all(|digit| digit.is_ascii_digit()))
+    let is_number = digits.bytes().all(|digit| digit.is_ascii_digit());
+    if is_number { digits.parse().ok() } else { None }
 }
 
 /// Returns the days since the Unix epoch. Years are shifted to start in March, so that a leap day comes last.
