@@ -29,8 +29,8 @@ use seen::{Seen, Step};
 const MAX_RESPONSES: u8 = 8;
 /// The shortest pause before a call is repeated.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
-/// The time after a release or an election for which lock checks use the watch, which spares the store a read from every
-/// standby.
+/// The time after a release or an election for which lock checks use the watch, which spares the store a read from
+/// every standby.
 const WATCH_IS_FRESH_FOR: Duration = Duration::from_millis(100);
 
 /// The ID that matches a response to its call.
@@ -65,8 +65,8 @@ pub struct CasBackend {
     token: Token,
     /// The store's clock minus the local clock, in microseconds.
     offset_us: Option<i64>,
-    /// The owner value that this replica wrote last, and the time until which no other replica can have led.
-    last_grant: Option<(Owner, Moment)>,
+    /// The last successful acquire or extend of the current leadership.
+    last_grant: Option<Grant>,
     /// The end of the pause after the store has altered an acquire. Each further try would wake all replicas in vain.
     altered_until: Moment,
     /// The versions on which acquires and extends were conditional. A write that got no response may still replace its
@@ -80,8 +80,23 @@ pub struct CasBackend {
     in_flight: Vec<Sent>,
     last_call: CallId,
     /// A watch event that arrived during a call. It may be newer than the response.
-    deferred: Option<Option<Stored>>,
+    deferred: Option<WatchEvent>,
     actions: VecDeque<Action>,
+}
+
+/// A write that has granted the lock to this replica.
+#[derive(Clone, Debug)]
+struct Grant {
+    owner: Owner,
+    /// The time until which no other replica can have led.
+    until: Moment,
+}
+
+/// A change of the record that the watch has shown.
+#[derive(Clone, Debug)]
+enum WatchEvent {
+    Written(Stored),
+    Deleted,
 }
 
 /// A request that has no reply yet.
@@ -137,12 +152,15 @@ impl CasBackend {
         if task.request.what == Operation::Survey {
             return self.reply(now, task, Outcome::Survey { subscribers: None, list: None });
         }
+
         if let Some(older) = self.tasks.pop_back_if(|older| older.request.what.op() != Op::Release) {
             // The next round can arrive just before the deadline, and must not hide the error.
-            let has_failed = older.failures > 0 || self.tasks.is_empty() && self.in_flight.len() > 1;
+            let has_slow_call = self.tasks.is_empty() && self.in_flight.len() > 1;
+            let has_failed = older.failures > 0 || has_slow_call;
             let outcome = if has_failed { Outcome::Failed(older.error) } else { Outcome::Unsent };
             self.reply(now, older, outcome);
         }
+
         if self.tasks.is_empty() {
             // A slow write from the previous round of this leadership can still serve this one.
             self.in_flight.retain(|sent| match (&sent.call, &task.request.what) {
@@ -150,7 +168,11 @@ impl CasBackend {
                 _ => false,
             });
         }
-        self.last_grant.take_if(|_| task.request.what.op() != Op::Extend);
+
+        if task.request.what.op() != Op::Extend {
+            self.last_grant = None;
+        }
+
         self.tasks.push_back(task);
         self.handle_timeout(now);
     }
@@ -164,40 +186,75 @@ impl CasBackend {
     /// Handles the response to a call, which comes with the store's time in microseconds.
     pub fn handle_response(&mut self, now: Moment, id: CallId, response: Result<(Response, u64), Kind>) {
         self.handle_timeout(now);
+
         let Some(at) = self.in_flight.iter().position(|sent| sent.id == id) else { return };
         let sent = self.in_flight.remove(at);
         let Some(mut task) = self.tasks.pop_front() else { return };
-        let is_latest = id == self.last_call;
-        let outcome = match (response.inspect(|(_, time_us)| self.note_time(now, *time_us)), &sent.call) {
-            (Ok((Response::Found(stored), _)), Call::Replace(_, entry)) if !entry.is_marker() => {
-                task.sent = sent.at;
-                if has(Bug::RecordCountsFromLastCall) {
-                    task.sent = self.in_flight.last().map_or(sent.at, |last| last.at);
-                }
-                self.in_flight.retain(|other| other.id > id);
-                self.attempted.retain(|version| !is_latest || *version == stored.version);
-                Some(self.note_written(now, &task, entry, stored))
+
+        let outcome = match response {
+            Ok((response, time_us)) => {
+                self.note_time(now, time_us);
+                self.apply_response(now, &mut task, &sent, response)
             }
-            (Ok((response, _)), call) if is_latest || *call == Call::Read => {
-                self.note_response(now, response);
-                task = Task { sent: sent.at, step_at: now, responses: task.responses + 1, ..task };
-                None
-            }
-            (Err(kind), _) if is_latest && !task.retries(kind) => Some(Outcome::Failed(kind)),
-            (Err(kind), _) if is_latest => {
-                let pause = (MIN_PAUSE * (1 << task.failures.min(16))).min(self.timing.max_retry_pause());
-                let step_at = self.step_after(now, pause);
-                task = Task { step_at, responses: 0, failures: task.failures + 1, error: kind, ..task };
-                None
-            }
-            // A later call has taken over.
-            (Ok(_) | Err(_), _) => None,
+            Err(kind) => self.apply_error(now, &mut task, &sent, kind),
         };
         match outcome {
             Some(outcome) => self.finish(now, task, outcome),
             None => self.tasks.push_front(task),
         }
+
         self.handle_timeout(now);
+    }
+
+    /// Applies the store's response to a request. Returns the outcome if the request is complete.
+    fn apply_response(&mut self, now: Moment, task: &mut Task, sent: &Sent, response: Response) -> Option<Outcome> {
+        let is_latest = sent.id == self.last_call;
+
+        // The first successful write completes the request, even if a later call has started. A marker only starts the
+        // quarantine.
+        if let Call::Replace(_, entry) = &sent.call
+            && !entry.is_marker()
+            && let Response::Found(stored) = response
+        {
+            task.sent = sent.at;
+            if has(Bug::RecordCountsFromLastCall) {
+                task.sent = self.in_flight.last().map_or(sent.at, |last| last.at);
+            }
+
+            self.in_flight.retain(|other| other.id > sent.id);
+            if is_latest {
+                self.attempted.retain(|version| *version == stored.version);
+            }
+            return Some(self.note_written(now, task, entry, stored));
+        }
+
+        // Any other response leads to the next step, unless it is for a write that a later call has taken over from.
+        if is_latest || sent.call == Call::Read {
+            self.note_response(now, response);
+            task.sent = sent.at;
+            task.step_at = now;
+            task.responses += 1;
+        }
+
+        None
+    }
+
+    /// Schedules the retry of a failed call. Returns the outcome if the request fails instead.
+    fn apply_error(&self, now: Moment, task: &mut Task, sent: &Sent, kind: Kind) -> Option<Outcome> {
+        if sent.id != self.last_call {
+            // A later call has taken over.
+            return None;
+        }
+        if !task.retries(kind) {
+            return Some(Outcome::Failed(kind));
+        }
+
+        let pause = (MIN_PAUSE * (1 << task.failures.min(16))).min(self.timing.max_retry_pause());
+        task.step_at = self.step_after(now, pause);
+        task.responses = 0;
+        task.failures += 1;
+        task.error = kind;
+        None
     }
 
     /// Notes that `next` replaced `previous` with no version in between, which only an unbroken watch can show. Call
@@ -213,6 +270,7 @@ impl CasBackend {
         if has(Bug::RecordBackupVacates) {
             was_foreign = previous.entry.is_foreign();
         }
+
         if was_foreign && previous.object == next.object && next.entry.is_blank() {
             self.vacated = Some(next.version.clone());
         }
@@ -225,41 +283,47 @@ impl CasBackend {
         if has_new_leader && self.can_skip_read() {
             return self.follow_new_leader(now, stored);
         }
+
         if !self.tasks.is_empty() {
-            self.deferred = Some(stored);
+            self.deferred = Some(stored.map_or(WatchEvent::Deleted, WatchEvent::Written));
             return;
         }
+
         if stored.as_ref().is_some_and(|stored| self.read.is_renewal_of(stored)) {
             return;
         }
         if has(Bug::RecordChangeIsIgnored) && self.last_grant.is_some() {
             return self.note(now, stored);
         }
+
         // The core would take the smaller token of a stale event for a data rollback.
         self.must_read |= stored.as_ref().is_some_and(|stored| stored.entry.token < self.token);
-        let holder = stored.as_ref().map(|stored| stored.entry.holder.as_ref());
-        match &self.last_grant {
-            Some((owner, _)) if holder != Some(Some(owner)) => {
+
+        // A leader extends at once if the record is no longer its own. A standby wakes up at a release.
+        let holder = stored.as_ref().and_then(|stored| stored.entry.holder.as_ref());
+        if let Some(grant) = &self.last_grant {
+            if holder != Some(&grant.owner) {
                 self.actions.push_back(Action::Report(NodeEvent::Changed { node: 0 }));
             }
-            None if holder.is_some_and(|holder| holder.is_none_or(Owner::is_reservation)) => {
-                self.actions.push_back(Action::Woken);
-                self.fresh_until = now + WATCH_IS_FRESH_FOR;
-            }
-            Some(_) | None => {}
+        } else if stored.is_some() && holder.is_none_or(Owner::is_reservation) {
+            self.actions.push_back(Action::Woken);
+            self.fresh_until = now + WATCH_IS_FRESH_FOR;
         }
+
         self.note(now, stored);
     }
 
     /// Returns true if a watch event shows the election of another replica. Tokens only grow within one object, so such
     /// an event is newer than everything seen before.
     fn shows_new_leader(&self, stored: &Stored) -> bool {
-        let Some(holder) = stored.entry.holder.as_ref().filter(|holder| !holder.is_reservation()) else { return false };
+        let Some(holder) = &stored.entry.holder else { return false };
+        if holder.is_reservation() {
+            return false;
+        }
+
         let is_own = |task: &Task| matches!(&task.request.what, Operation::Acquire(claim) if claim.owner == *holder);
-        matches!(&self.seen, Seen::Found { stored: seen, .. } if seen.object == stored.object)
-            && stored.entry.token > self.token
-            && self.last_grant.is_none()
-            && !self.tasks.iter().any(is_own)
+        let is_same_object = matches!(&self.seen, Seen::Found { stored: seen, .. } if seen.object == stored.object);
+        is_same_object && stored.entry.token > self.token && self.last_grant.is_none() && !self.tasks.iter().any(is_own)
     }
 
     /// Returns true if there is no request, or only one of a standby that waits for nothing but a read.
@@ -276,6 +340,7 @@ impl CasBackend {
         self.fresh_until = now + WATCH_IS_FRESH_FOR;
         self.deferred = None;
         self.in_flight.clear();
+
         match self.tasks.front_mut() {
             Some(task) => task.step_at = now,
             None => self.actions.push_back(Action::Report(NodeEvent::Changed { node: 0 })),
@@ -289,27 +354,40 @@ impl CasBackend {
             // An unanswered write may have been applied.
             self.must_read |=
                 self.in_flight.last().is_some_and(|sent| sent.id == self.last_call && sent.call != Call::Read);
+
             if task.deadline <= now || task.responses >= MAX_RESPONSES {
                 let error = task.error;
                 self.finish(now, task, Outcome::Failed(error));
                 continue;
             }
+
             match self.next_step(now, &task) {
                 Step::Done(outcome) => self.finish(now, task, outcome),
                 Step::Call(call) => {
-                    // A read that is older than a write would show an outdated state.
-                    self.in_flight.retain(|sent| call == Call::Read || sent.call != Call::Read);
-                    self.last_call += 1;
-                    self.in_flight.push(Sent { id: self.last_call, call: call.clone(), at: now });
-                    self.actions.push_back(Action::Call(self.last_call, call));
+                    self.start_call(now, call);
                     task.step_at = self.step_after(now, self.timing.node_timeout());
                     self.tasks.push_front(task);
                 }
             }
         }
-        if let Some(stored) = self.deferred.take() {
-            self.handle_change(now, stored);
+
+        // The event may be deferred again if a request is still in progress.
+        match self.deferred.take() {
+            Some(WatchEvent::Written(stored)) => self.handle_change(now, Some(stored)),
+            Some(WatchEvent::Deleted) => self.handle_change(now, None),
+            None => {}
         }
+    }
+
+    fn start_call(&mut self, now: Moment, call: Call) {
+        // A read that is older than a write would show an outdated state.
+        if call != Call::Read {
+            self.in_flight.retain(|sent| sent.call != Call::Read);
+        }
+
+        self.last_call += 1;
+        self.in_flight.push(Sent { id: self.last_call, call: call.clone(), at: now });
+        self.actions.push_back(Action::Call(self.last_call, call));
     }
 
     /// Returns the time at which to call [`Self::handle_timeout`].
@@ -327,12 +405,19 @@ impl CasBackend {
     /// Returns the time of the next call. A leader halves the time until its work has to stop, so that it can use the
     /// last moment of an outage that it is meant to survive.
     fn step_after(&self, now: Moment, pause: Duration) -> Moment {
-        let left = self.last_grant.as_ref().map(|(_, until)| (*until - self.timing.grace()).since(now));
-        now + left.filter(|left| !left.is_zero()).map_or(pause, |left| pause.min((left / 2).max(MIN_PAUSE)))
+        let Some(grant) = &self.last_grant else { return now + pause };
+        let work_until = grant.until - self.timing.grace();
+        if work_until <= now {
+            return now + pause;
+        }
+
+        let half_left = work_until.since(now) / 2;
+        now + pause.min(half_left.max(MIN_PAUSE))
     }
 
     fn note_response(&mut self, now: Moment, response: Response) {
         self.in_flight.retain(|sent| sent.call != Call::Read);
+
         match response {
             Response::Found(stored) => {
                 self.attempted.retain(|version| *version == stored.version);
@@ -345,24 +430,29 @@ impl CasBackend {
 
     fn note_read(&mut self, now: Moment, stored: Option<Stored>) {
         self.note(now, stored);
-        (self.read, self.must_read) = (self.seen.clone(), false);
+        self.read = self.seen.clone();
+        self.must_read = false;
     }
 
     fn note(&mut self, now: Moment, stored: Option<Stored>) {
         if has(Bug::RecordVacatesAcrossGap)
-            && let (Seen::Found { stored: previous, .. }, Some(next)) = (self.seen.clone(), &stored)
+            && let Seen::Found { stored: previous, .. } = self.seen.clone()
+            && let Some(next) = &stored
         {
             self.handle_succession(&previous, next);
         }
-        self.token = stored.iter().fold(self.token, |token, stored| token.max(stored.entry.token));
+
+        if let Some(stored) = &stored {
+            self.token = self.token.max(stored.entry.token);
+        }
         self.seen = self.seen.next(&self.read, now, stored);
     }
 
     /// Follows the store's clock in small steps. The servers of one store can disagree, and a clock step would cost the
     /// node its vote.
     fn note_time(&mut self, now: Moment, time_us: u64) {
-        let (shown, max_slew) =
-            (signed(time_us) - signed(now.as_micros()), signed(micros(self.timing.max_clock_slew())));
+        let shown = signed(time_us) - signed(now.as_micros());
+        let max_slew = signed(micros(self.timing.max_clock_slew()));
         let known = self.offset_us.unwrap_or(shown);
         self.offset_us = Some(shown.clamp(known - max_slew, known + max_slew));
     }
@@ -374,7 +464,10 @@ impl CasBackend {
 
     /// Ends the first request, and with it the calls in flight, except those that can serve a leader's next round.
     fn finish(&mut self, now: Moment, task: Task, outcome: Outcome) {
-        self.in_flight.retain(|_| self.last_grant.is_some());
+        if self.last_grant.is_none() {
+            self.in_flight.clear();
+        }
+
         self.reply(now, task, outcome);
     }
 
@@ -391,9 +484,10 @@ impl Task {
         if has(Bug::RecordWithoutRetry) {
             return false;
         }
+
         let is_transient = kind.general() == Kind::Connect
             || matches!(kind, Kind::Timeout | Kind::Exact(Cause::ApiBusy | Cause::KubeconfigPlugin));
         let op = self.request.what.op();
-        op == Op::Extend || is_transient && matches!(op, Op::Acquire | Op::Release)
+        op == Op::Extend || (is_transient && matches!(op, Op::Acquire | Op::Release))
     }
 }

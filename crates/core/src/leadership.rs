@@ -54,8 +54,15 @@ impl Belief {
     /// reader therefore must not read the clock after the belief, because an extend can come between the two.
     #[must_use]
     pub fn over(&self, now: Moment) -> Option<StepDown> {
-        let by_time = if now < self.deadline { StepDown::RenewTimeout } else { StepDown::Expired };
-        self.stepping_down.or_else(|| (self.work_until <= now).then_some(by_time))
+        if self.stepping_down.is_some() {
+            self.stepping_down
+        } else if now < self.work_until {
+            None
+        } else if now < self.deadline {
+            Some(StepDown::RenewTimeout)
+        } else {
+            Some(StepDown::Expired)
+        }
     }
 
     /// Returns the time until the deadline, or zero if the work has to stop.
@@ -163,7 +170,11 @@ impl NoLeader {
         {
             return Self::of_lease(name, obstacle, holder);
         }
-        let (all, quorum) = (nodes.len(), quorum(nodes.len()));
+
+        let all = nodes.len();
+        let quorum = quorum(all);
+
+        // Obstacles that do not expire are reported first.
         let is_lasting =
             |obstacle: &Obstacle| matches!(obstacle, Obstacle::Silent | Obstacle::Error(_) | Obstacle::NoExpiry);
         let lasting: Vec<_> = nodes.iter().filter(|(_, obstacle)| obstacle.as_ref().is_some_and(is_lasting)).collect();
@@ -174,10 +185,15 @@ impl NoLeader {
                 list(&lasting)
             ));
         }
+
         // A plain Redsync client holds the lock even while the nodes are in quarantine.
-        if let Some(holder) = holder.filter(|holder| holder.identity().is_none()) {
+        if let Some(holder) = holder
+            && holder.identity().is_none()
+        {
             return Self::Held(holder.clone());
         }
+
+        // A quorum can vote after the quorum-th shortest wait.
         let wait = |obstacle: &Option<Obstacle>| match obstacle {
             None => Some(Duration::ZERO),
             Some(Obstacle::Quarantine(left)) => Some(*left),
@@ -185,27 +201,41 @@ impl NoLeader {
         };
         let mut waits: Vec<Duration> = nodes.iter().filter_map(|(_, obstacle)| wait(obstacle)).collect();
         waits.sort_unstable();
-        match (waits.get(quorum - 1), holder) {
-            (Some(left), _) if !left.is_zero() => Self::Quarantine(*left),
-            (_, Some(holder)) => Self::Held(holder.clone()),
-            (Some(_), None) => Self::Free,
-            (None, None) => {
-                let free = nodes.iter().filter(|(_, obstacle)| obstacle.is_none()).count();
-                let others: Vec<_> = nodes.iter().filter(|(_, obstacle)| obstacle.is_some()).collect();
-                Self::NoQuorum(format!("{free} of {all} Redis nodes free, {quorum} required{}", list(&others)))
-            }
+        let quorum_wait = waits.get(quorum - 1);
+
+        if let Some(left) = quorum_wait
+            && !left.is_zero()
+        {
+            return Self::Quarantine(*left);
         }
+        if let Some(holder) = holder {
+            return Self::Held(holder.clone());
+        }
+        if quorum_wait.is_some() {
+            return Self::Free;
+        }
+
+        // Other owners' keys prevent a quorum, although none of them is known to hold the lock.
+        let blocked: Vec<_> = nodes.iter().filter(|(_, obstacle)| obstacle.is_some()).collect();
+        let free = all - blocked.len();
+        Self::NoQuorum(format!("{free} of {all} Redis nodes free, {quorum} required{}", list(&blocked)))
     }
 
+    /// Derives the reason for a Lease, which is the only node of its lock.
     fn of_lease(name: &str, obstacle: &Obstacle, holder: Option<&Owner>) -> Self {
-        Self::NoQuorum(match (obstacle, holder) {
-            (Obstacle::Error(kind), _) => format!("{name}: {} ({})", kind.as_str(), kind.advice()),
-            (Obstacle::Quarantine(left), _) => {
+        if *obstacle == Obstacle::Held
+            && let Some(holder) = holder
+        {
+            return Self::Held(holder.clone());
+        }
+
+        Self::NoQuorum(match obstacle {
+            Obstacle::Error(kind) => format!("{name}: {} ({})", kind.as_str(), kind.advice()),
+            Obstacle::Quarantine(left) => {
                 format!("{name} is new or was deleted, and{COUNTDOWN}{:.1} s more", left.as_secs_f64())
             }
-            (Obstacle::Held, Some(holder)) => return Self::Held(holder.clone()),
-            (Obstacle::Held | Obstacle::NoExpiry, _) => format!("{name} is kept for another replica"),
-            (Obstacle::Silent, _) => format!("{name} has not answered yet"),
+            Obstacle::Held | Obstacle::NoExpiry => format!("{name} is kept for another replica"),
+            Obstacle::Silent => format!("{name} has not answered yet"),
         })
     }
 
@@ -323,19 +353,25 @@ impl Leadership {
     /// Returns this replica's leadership until its deadline, even if the work has to stop.
     #[must_use]
     pub fn belief(&self, now: Moment) -> Option<&Belief> {
-        self.belief.as_ref().filter(|b| now < b.deadline)
+        self.belief.as_ref().filter(|belief| now < belief.deadline)
     }
 
     /// Returns the replica's state at `now`.
     #[must_use]
     pub fn state(&self, now: Moment) -> State {
-        match self.belief(now) {
-            Some(_) if self.draining && self.is_leading(now) => State::Draining,
-            Some(_) if self.is_leading(now) => State::Leader,
-            Some(_) => State::SteppingDown,
-            None if self.draining => State::Draining,
-            None if self.belief.is_some() => State::Standby,
-            None => self.phase,
+        let is_before_deadline = self.belief(now).is_some();
+
+        if is_before_deadline && !self.is_leading(now) {
+            State::SteppingDown
+        } else if self.draining {
+            State::Draining
+        } else if is_before_deadline {
+            State::Leader
+        } else if self.belief.is_some() {
+            // The leadership has expired since the snapshot was taken, so `phase` is out of date.
+            State::Standby
+        } else {
+            self.phase
         }
     }
 
@@ -356,8 +392,13 @@ impl Leadership {
     #[must_use]
     pub fn foreign_holder(&self, now: Moment) -> Option<&str> {
         const MAX_BYTES: usize = 253;
-        let owner = &self.holder(now).filter(|_| !self.is_leading(now))?.owner;
-        let name = (owner.identity().is_none() && self.backend() == BackendKind::Lease).then(|| owner.as_str())?;
+
+        let owner = &self.holder(now)?.owner;
+        if self.is_leading(now) || owner.identity().is_some() || self.backend() != BackendKind::Lease {
+            return None;
+        }
+
+        let name = owner.as_str();
         name.get(..name.floor_char_boundary(MAX_BYTES))
     }
 
@@ -398,19 +439,18 @@ impl Leadership {
     pub fn reason(&self, now: Moment) -> String {
         let state = self.state(now).as_str();
         let is_unhealthy = self.app_healthy == Some(false);
-        if let Some(belief) = self.belief(now) {
-            return match belief.stepping_down {
-                None if self.is_leading(now) && is_unhealthy => format!(
-                    "{state}: leading with token {} though the app is not healthy, since nobody else did",
-                    belief.token
-                ),
-                None if self.is_leading(now) => format!("{state}: leading with token {}", belief.token),
-                None => format!("{state}: {}", StepDown::RenewTimeout.as_str()),
-                Some(reason) => format!("{state}: {}", reason.as_str()),
-            };
+
+        let Some(belief) = self.belief(now) else {
+            let unhealthy = if is_unhealthy { "the app is not healthy; " } else { "" };
+            return format!("{state}: {unhealthy}{}", self.no_leader(now));
+        };
+
+        if let Some(reason) = belief.over(now) {
+            return format!("{state}: {}", reason.as_str());
         }
-        let unhealthy = if is_unhealthy { "the app is not healthy; " } else { "" };
-        format!("{state}: {unhealthy}{}", self.no_leader(now))
+
+        let unhealthy = if is_unhealthy { " though the app is not healthy, since nobody else did" } else { "" };
+        format!("{state}: leading with token {}{unhealthy}", belief.token)
     }
 
     /// Returns the reason why no new leader can be elected, in this replica's view.
@@ -430,10 +470,12 @@ impl Leadership {
         if node.no_expiry {
             return Some(Obstacle::NoExpiry);
         }
+
         let left = node.quarantined_until.map_or(Duration::ZERO, |until| until.since(now));
         if !left.is_zero() {
             return Some(Obstacle::Quarantine(left));
         }
+
         // The nodes of a known holder count as free once its key has expired.
         let is_held = node.vote == Vote::Held && self.holder.as_ref().is_none_or(|holder| now < holder.until);
         is_held.then_some(Obstacle::Held)
@@ -458,6 +500,7 @@ impl Leadership {
             evicts: false,
             no_expiry: false,
         };
+
         Self {
             phase: State::Standby,
             draining: false,

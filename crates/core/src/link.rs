@@ -380,7 +380,7 @@ impl<T: Clone> Link<T> {
 
     /// Returns the index of the connection that can take the request now (rule 15).
     fn route(&self, pending: &Pending<T>) -> Option<usize> {
-        let current = self.current().map(|_| self.connections.len() - 1);
+        let current = if self.current().is_some() { Some(self.connections.len() - 1) } else { None };
 
         // A plain lock has no token to invalidate, so only the order of requests protects it from a late acquire.
         let mut needs_order = pending.is_plain();

@@ -56,15 +56,18 @@ impl LockName {
         if name.chars().any(char::is_control) {
             return Err(NameError::Control);
         }
+
         let braces: String = name.chars().filter(|c| matches!(c, '{' | '}')).collect();
         if !(braces.is_empty() || braces == "{}" && !name.contains("{}")) {
             return Err(NameError::Braces);
         }
+
         for ending in [STATE, STATE_TAGGED] {
             if name.ends_with(ending) {
                 return Err(NameError::StateKey(ending));
             }
         }
+
         Ok(Self(name.into()))
     }
 
@@ -246,7 +249,8 @@ impl Owner {
     /// Returns the address of the peer port, if the value is that of a replica with a proxy.
     #[must_use]
     pub fn address(&self) -> Option<SocketAddr> {
-        self.parts()?.1
+        let (_, address) = self.parts()?;
+        address
     }
 
     fn parts(&self) -> Option<(&str, Option<SocketAddr>)> {
@@ -255,6 +259,7 @@ impl Owner {
             Some((identity, address)) => (identity, Some(address.parse().ok()?)),
             None => (rest, None),
         };
+
         let is_nonce =
             nonce.len() == 22 && nonce.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-'));
         (is_nonce && Identity::parse(identity).is_ok()).then_some((identity, address))

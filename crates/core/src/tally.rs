@@ -136,6 +136,7 @@ impl Tally {
                 None => contenders.push(Contender { nodes: 1, token: *token, owner: owner.clone() }),
             }
         }
+
         contenders.into_iter().max()
     }
 
@@ -164,6 +165,7 @@ impl Tally {
             run.is_none() || self.ballots[..*at].iter().all(|before| before.run() != run)
         };
         let distinct = self.ballots.iter().enumerate().filter(is_first);
+
         let mut ends: Vec<Moment> = distinct.filter_map(|(_, ballot)| ballot.free_at(now)).collect();
         ends.sort_unstable();
         ends.get(self.quorum - 1).copied()
@@ -181,6 +183,7 @@ impl Tally {
         if has(Bug::SameNodeTwice) {
             return runs.len();
         }
+
         runs.dedup();
         runs.len()
     }

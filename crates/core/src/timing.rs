@@ -170,9 +170,13 @@ impl TimingError {
 
     /// Formats the message. `name` maps a flag to the name to print.
     fn text(&self, name: fn(&'static str) -> &'static str) -> String {
-        let margin = name("--clock-margin");
-        let (ttl_name, renew_name, node_timeout_name) = (name("--ttl"), name("--renew-every"), name("--node-timeout"));
-        let (grace_name, quarantine_name) = (name("--grace"), name("--quarantine"));
+        let margin_name = name("--clock-margin");
+        let ttl_name = name("--ttl");
+        let renew_name = name("--renew-every");
+        let node_timeout_name = name("--node-timeout");
+        let grace_name = name("--grace");
+        let quarantine_name = name("--quarantine");
+
         match *self {
             Self::TooShort { flag, given, least } => {
                 format!("{} {} must be at least {}", name(flag), Short(given), Short(least))
@@ -182,11 +186,11 @@ impl TimingError {
             }
             Self::Fraction { flag, given } => format!("{} {} must be in whole milliseconds", name(flag), Short(given)),
             Self::Margin { permille } => {
-                format!("{margin} {} must be more than 0% and at most 50%", Percent(permille))
+                format!("{margin_name} {} must be more than 0% and at most 50%", Percent(permille))
             }
             Self::RenewTooLate { renew, node_timeout, ttl, margin_permille, grace, limit } => format!(
-                "{renew_name} {} + 2 x {node_timeout_name} {} must be less than {ttl_name} {} x (1 - {}) - {grace_name} {} \
-                 = {}",
+                "{renew_name} {} + 2 x {node_timeout_name} {} must be less than \
+                 {ttl_name} {} x (1 - {}) - {grace_name} {} = {}",
                 Short(renew),
                 Short(node_timeout),
                 Short(ttl),
@@ -265,11 +269,25 @@ impl Timing {
     /// checked only when every single value is valid.
     pub fn new(config: &TimingConfig) -> Result<Self, Vec<TimingError>> {
         let mut errors = Vec::new();
-        check_range("--ttl", config.ttl, MIN_TTL, MAX_TTL, &mut errors);
-        check_whole_millis("--ttl", config.ttl, &mut errors);
+        Self::check_values(config, &mut errors);
+        if !errors.is_empty() {
+            return Err(errors);
+        }
+
+        // The values are in range, so the arithmetic on them cannot overflow.
+        let timing = Self::filled_in(config);
+        timing.check_relations(&mut errors);
+        if errors.is_empty() { Ok(timing) } else { Err(errors) }
+    }
+
+    /// Checks each configured value on its own.
+    fn check_values(config: &TimingConfig, errors: &mut Vec<TimingError>) {
+        check_range("--ttl", config.ttl, MIN_TTL, MAX_TTL, errors);
+        check_whole_millis("--ttl", config.ttl, errors);
         if config.margin_permille == 0 || config.margin_permille > MAX_MARGIN_PERMILLE {
             errors.push(TimingError::Margin { permille: config.margin_permille });
         }
+
         for (flag, given, most) in [
             ("--renew-every", config.extend_every, DAY),
             ("--node-timeout", config.node_timeout, DAY),
@@ -279,26 +297,27 @@ impl Timing {
             ("--stop-timeout", Some(config.stop_timeout), DAY),
         ] {
             if let Some(given) = given {
-                check_range(flag, given, MIN_DURATION, most, &mut errors);
+                check_range(flag, given, MIN_DURATION, most, errors);
             }
         }
-        check_range("--handover-delay", config.handover_delay, Duration::ZERO, DAY, &mut errors);
+
+        check_range("--handover-delay", config.handover_delay, Duration::ZERO, DAY, errors);
         if let Some(quarantine) = config.quarantine {
-            check_whole_millis("--quarantine", quarantine, &mut errors);
+            check_whole_millis("--quarantine", quarantine, errors);
         }
-        if !errors.is_empty() {
-            return Err(errors);
-        }
-        let timing = Self::filled_in(config);
-        timing.check_relations(&mut errors);
-        if errors.is_empty() { Ok(timing) } else { Err(errors) }
     }
 
+    /// Derives a default for each value that is not configured.
     fn filled_in(config: &TimingConfig) -> Self {
-        let (ttl, is_for_lease) = (config.ttl, config.is_for_lease);
-        let extend_every = config.extend_every.unwrap_or(if is_for_lease { ttl / 5 } else { ttl / 4 });
-        let node_timeout =
-            config.node_timeout.unwrap_or(if is_for_lease { extend_every.min(ttl / 5) } else { ttl / 20 });
+        let ttl = config.ttl;
+        let is_for_lease = config.is_for_lease;
+
+        let default_extend_every = if is_for_lease { ttl / 5 } else { ttl / 4 };
+        let extend_every = config.extend_every.unwrap_or(default_extend_every);
+
+        let default_node_timeout = if is_for_lease { extend_every.min(ttl / 5) } else { ttl / 20 };
+        let node_timeout = config.node_timeout.unwrap_or(default_node_timeout);
+
         Self {
             ttl,
             margin_permille: config.margin_permille,
@@ -314,19 +333,25 @@ impl Timing {
         }
     }
 
+    /// Checks that the values are safe in combination.
     fn check_relations(&self, errors: &mut Vec<TimingError>) {
         let Self { ttl, margin_permille, extend_every: renew, node_timeout, grace, quarantine, .. } = *self;
+
+        // One extend and one retry must fit in before the work has to stop (rule 21).
         let validity = self.validity();
-        match validity.checked_sub(grace).filter(|limit| !limit.is_zero()) {
-            None => errors.push(TimingError::GraceTooLong { grace, ttl, margin_permille, validity }),
-            Some(limit) if renew + 2 * node_timeout >= limit => {
-                errors.push(TimingError::RenewTooLate { renew, node_timeout, ttl, margin_permille, grace, limit });
-            }
-            Some(_) => {}
+        let limit = validity.saturating_sub(grace);
+        if limit.is_zero() {
+            errors.push(TimingError::GraceTooLong { grace, ttl, margin_permille, validity });
+        } else if renew + 2 * node_timeout >= limit {
+            errors.push(TimingError::RenewTooLate { renew, node_timeout, ttl, margin_permille, grace, limit });
         }
+
+        // At most one round may be in flight on a connection (rule 16).
         if renew < node_timeout {
             errors.push(TimingError::RenewTooOften { renew, node_timeout });
         }
+
+        // Every lost grant must expire before its node votes again (rule 21).
         let least = least_quarantine(ttl, margin_permille);
         if quarantine < least {
             errors.push(TimingError::QuarantineTooShort { quarantine, ttl, margin_permille, least });
@@ -453,21 +478,30 @@ pub struct Short(pub Duration);
 
 impl fmt::Display for Short {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let duration = self.0;
-        let (whole, unit, in_unit) = match duration.as_nanos() {
+        const MICROSECOND: u128 = 1_000;
+        const MILLISECOND: u128 = 1_000 * MICROSECOND;
+        const SECOND: u128 = 1_000 * MILLISECOND;
+        const HOUR: u128 = 3_600 * SECOND;
+
+        let nanos = self.0.as_nanos();
+        if nanos >= 2 * HOUR && nanos.is_multiple_of(HOUR) {
+            return write!(f, "{}h", nanos / HOUR);
+        }
+
+        let (unit, nanos_per_unit) = match nanos {
             0 => return f.write_str("0s"),
-            1..1_000 => (duration.as_nanos(), "ns", 1),
-            1_000..1_000_000 => (duration.as_nanos(), "us", 1_000),
-            1_000_000..1_000_000_000 => (duration.as_nanos(), "ms", 1_000_000),
-            nanos if nanos >= 7_200_000_000_000 && nanos.is_multiple_of(3_600_000_000_000) => {
-                (nanos, "h", 3_600_000_000_000)
-            }
-            nanos => (nanos, "s", 1_000_000_000),
+            1..MICROSECOND => ("ns", 1),
+            MICROSECOND..MILLISECOND => ("us", MICROSECOND),
+            MILLISECOND..SECOND => ("ms", MILLISECOND),
+            _ => ("s", SECOND),
         };
-        let fraction = format!("{:09}", (whole % in_unit) * (1_000_000_000 / in_unit.min(1_000_000_000)));
+
+        // Nine decimal places are exact in each of these units.
+        let whole = nanos / nanos_per_unit;
+        let fraction = format!("{:09}", (nanos % nanos_per_unit) * (SECOND / nanos_per_unit));
         match fraction.trim_end_matches('0') {
-            "" => write!(f, "{}{unit}", whole / in_unit),
-            digits => write!(f, "{}.{digits}{unit}", whole / in_unit),
+            "" => write!(f, "{whole}{unit}"),
+            digits => write!(f, "{whole}.{digits}{unit}"),
         }
     }
 }
@@ -477,9 +511,10 @@ pub struct Percent(pub u32);
 
 impl fmt::Display for Percent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (self.0 / 10, self.0 % 10) {
-            (whole, 0) => write!(f, "{whole}%"),
-            (whole, tenth) => write!(f, "{whole}.{tenth}%"),
+        let whole = self.0 / 10;
+        match self.0 % 10 {
+            0 => write!(f, "{whole}%"),
+            tenths => write!(f, "{whole}.{tenths}%"),
         }
     }
 }

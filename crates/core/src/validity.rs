@@ -8,7 +8,14 @@ use crate::reply::{NodeIndex, RunId};
 /// The validities of one attempt or leadership, one per node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Validities {
-    grants: Vec<Option<(Moment, RunId)>>,
+    grants: Vec<Option<Grant>>,
+}
+
+/// One node's grant. Grants are ordered by the end of their validity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Grant {
+    until: Moment,
+    run: RunId,
 }
 
 impl Validities {
@@ -21,7 +28,7 @@ impl Validities {
     /// Records a grant by server run `run` of `node`. A grant never shortens the validity.
     pub fn count(&mut self, node: NodeIndex, run: RunId, until: Moment) {
         let until = self.until(node).map_or(until, |old| old.max(until));
-        self.grants[node] = Some((until, run));
+        self.grants[node] = Some(Grant { until, run });
     }
 
     /// Removes the validity of a node that no longer holds the lock.
@@ -32,31 +39,33 @@ impl Validities {
     /// Returns the time until which `node` is guaranteed to block all other owners.
     #[must_use]
     pub fn until(&self, node: NodeIndex) -> Option<Moment> {
-        self.grants[node].map(|(until, _)| until)
+        self.grants[node].map(|grant| grant.until)
     }
 
     /// Returns the server run that gave `node`'s grant.
     #[must_use]
     pub fn run(&self, node: NodeIndex) -> Option<RunId> {
-        self.grants[node].map(|(_, run)| run)
+        self.grants[node].map(|grant| grant.run)
     }
 
     /// Returns the `quorum`-th largest validity over distinct server runs, so two addresses of one server are one vote.
     #[must_use]
     pub fn deadline(&self, quorum: usize) -> Option<Moment> {
-        let mut grants: Vec<(Moment, RunId)> = self.grants.iter().flatten().copied().collect();
+        let mut grants: Vec<Grant> = self.grants.iter().flatten().copied().collect();
         grants.sort_unstable_by(|a, b| b.cmp(a));
         if has(Bug::SameNodeTwice) {
-            return grants.get(quorum - 1).map(|(until, _)| *until);
+            return grants.get(quorum - 1).map(|grant| grant.until);
         }
+
         // Keep only the longest grant of each server run.
         let mut runs = Vec::with_capacity(grants.len());
-        grants.retain(|(_, run)| {
-            let is_first = !runs.contains(run);
-            runs.push(*run);
+        grants.retain(|grant| {
+            let is_first = !runs.contains(&grant.run);
+            runs.push(grant.run);
             is_first
         });
-        grants.get(quorum - 1).map(|(until, _)| *until)
+
+        grants.get(quorum - 1).map(|grant| grant.until)
     }
 }
 

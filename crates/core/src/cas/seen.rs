@@ -35,8 +35,10 @@ impl Seen {
         *object == old.object && entry.holder == old.entry.holder && entry.renewed_us > old.entry.renewed_us
     }
 
+    /// Returns this state's `since` and `has_changed`, if `new` has the same content.
     fn age_of(&self, new: &Stored) -> Option<(Moment, bool)> {
         let Self::Found { stored, since, has_changed } = self else { return None };
+
         let mut is_same = stored.object == new.object && stored.entry == new.entry;
         if has(Bug::RecordComparesVersions) {
             is_same = stored.version == new.version;
@@ -44,6 +46,7 @@ impl Seen {
         if has(Bug::RecordIgnoresObject) {
             is_same = stored.entry == new.entry;
         }
+
         is_same.then_some((*since, *has_changed))
     }
 }

@@ -211,6 +211,10 @@ impl<T: Clone> Connection<T> {
 }
 
 fn pop_due(timers: &mut BTreeSet<(Moment, usize)>, now: Moment) -> Option<usize> {
-    timers.first().filter(|(at, _)| *at <= now)?;
+    let (at, _) = timers.first()?;
+    if now < *at {
+        return None;
+    }
+
     timers.pop_first().map(|(_, serial)| serial)
 }

@@ -34,7 +34,11 @@ pub(super) enum Lane {
 }
 
 /// The fields that match a release to its acquire: the owner value and, for a plain lock, the key.
-pub(super) type Holder = (Owner, Option<Arc<str>>);
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Holder {
+    owner: Owner,
+    key: Option<Arc<str>>,
+}
 
 impl<T> Pending<T> {
     /// Creates a request that gets its reply by `deadline`. A plain lock is identified by its key, and ignores `lock`.
@@ -61,15 +65,22 @@ impl<T> Pending<T> {
     /// Returns true if this request makes `older`, an unwritten request in the same lane, obsolete. A round supersedes
     /// an older round, and a release supersedes its own acquire.
     pub(super) fn supersedes(&self, older: &Self) -> bool {
-        let ops = (older.request.what.op(), self.request.what.op());
-        matches!(self.lane, Lane::Round(_)) || ops == (Op::Acquire, Op::Release) && older.holder() == self.holder()
+        if matches!(self.lane, Lane::Round(_)) {
+            return true;
+        }
+
+        older.request.what.op() == Op::Acquire
+            && self.request.what.op() == Op::Release
+            && older.holder() == self.holder()
     }
 
     pub(super) fn holder(&self) -> Option<Holder> {
         match &self.request.what {
-            Operation::Acquire(claim) | Operation::Extend(claim) => Some((claim.owner.clone(), None)),
-            Operation::Release { owner, .. } => Some((owner.clone(), None)),
-            Operation::Plain(plain) => Some((plain.value.clone(), Some(Arc::clone(&plain.key)))),
+            Operation::Acquire(claim) | Operation::Extend(claim) => {
+                Some(Holder { owner: claim.owner.clone(), key: None })
+            }
+            Operation::Release { owner, .. } => Some(Holder { owner: owner.clone(), key: None }),
+            Operation::Plain(plain) => Some(Holder { owner: plain.value.clone(), key: Some(Arc::clone(&plain.key)) }),
             Operation::Check { .. } | Operation::Observe { .. } | Operation::Survey => None,
         }
     }

@@ -17,12 +17,14 @@ impl Core {
         if healthy == self.eligibility.app.is_healthy {
             return;
         }
+
         self.eligibility.app.is_healthy = healthy;
         self.eligibility.app.may_lead_at = None;
         if !healthy {
             self.cancel_attempt(now);
             return self.step_down(now, StepDown::AppUnhealthy);
         }
+
         self.schedule_yield(now);
         self.check_soon(now);
     }
@@ -41,6 +43,7 @@ impl Core {
         if has(Bug::NotReadyLeaderStays) && self.eligibility.app.is_healthy {
             return;
         }
+
         if self.eligibility.app.can_work() {
             leading.yields_at = None;
         } else {
@@ -53,7 +56,9 @@ impl Core {
     /// even without release notifications, and doubles each time the app fails again soon after an election.
     pub(super) fn start_app_cooldown(&mut self, now: Moment, since: Moment, has_yielded: bool) {
         let timing = self.config.timing();
-        let (app, shortest) = (&mut self.eligibility.app, timing.min_app_cooldown());
+        let shortest = timing.min_app_cooldown();
+        let app = &mut self.eligibility.app;
+
         if has_yielded {
             // No other replica could work when this leadership began. If none can now, this replica leads again. A
             // replica that is healthy but not ready needs no cooldown, because it campaigns last.
@@ -63,10 +68,12 @@ impl Core {
             }
             return;
         }
+
         let grace = app.grace.unwrap_or_default();
         if now.since(since) >= grace {
             app.failures = 0;
         }
+
         let longest = timing.max_app_cooldown(grace);
         app.cooldown_until = now + shortest.saturating_mul(1 << app.failures.min(16)).min(longest);
         app.failures = app.failures.saturating_add(1);
@@ -78,6 +85,7 @@ impl Core {
         if has(Bug::AppCooldownStays) {
             return;
         }
+
         if holder.identity() != Some(self.config.identity.as_str()) {
             self.eligibility.app.cooldown_until = self.eligibility.app.cooldown_until.min(now);
         }

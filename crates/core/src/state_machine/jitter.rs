@@ -22,11 +22,13 @@ const HEAD_START: Duration = Duration::from_millis(1);
 
 /// A pseudo-random generator for jitter, seeded by the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Jitter(u64);
+pub(super) struct Jitter {
+    state: u64,
+}
 
 impl Jitter {
     pub(super) const fn new(seed: u64) -> Self {
-        Self(seed)
+        Self { state: seed }
     }
 
     /// Returns a random delay for one standby in a crowd of `members` (rule 20).
@@ -42,6 +44,7 @@ impl Jitter {
         if self.next() % members < FIRST_OF_CROWD {
             return Duration::ZERO;
         }
+
         let spread = Self::crowd_spread(members, timing);
         // The largest of three draws is rarely small, so few followers compete with the first standby for the CPU.
         (0..3).map(|_| self.between(HEAD_START.min(spread / 2)..=spread)).max().unwrap_or(spread)
@@ -73,8 +76,9 @@ impl Jitter {
 
     /// Returns the next output of SplitMix64, which is good enough for jitter and needs no dependency.
     fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
+        self.state = self.state.wrapping_add(0x9E37_79B9_7F4A_7C15);
+
+        let mut mixed = self.state;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
         mixed ^ (mixed >> 31)

@@ -12,8 +12,9 @@ impl Core {
         let until = now + self.timing().validity();
         for node in 0..self.nodes.len() {
             let tracker = &self.nodes[node];
-            if let (Vote::Granted, Some(run), Phase::Acquiring(attempt)) =
-                (tracker.vote, tracker.run(), &mut self.phase)
+            if tracker.vote == Vote::Granted
+                && let Some(run) = tracker.run()
+                && let Phase::Acquiring(attempt) = &mut self.phase
             {
                 attempt.validities.count(node, run, until);
                 attempt.tally.cast(node, Ballot::Granted(run));

@@ -99,10 +99,12 @@ impl LockCheck {
     pub(super) fn settles_at(&self, quorum: usize, timing: &Timing) -> Moment {
         let ends_at = self.timer.ends_at(timing);
         let needs_pending = self.tally.free() + self.tally.quarantined() + self.tally.pending() >= quorum;
+
         let free_at = self.tally.free_at(self.timer.started);
         // One key that lasts longer than the others must not determine the sleep.
         let may_be_earlier = |at| self.tally.free_by(at - timing.round_timeout()) + self.tally.pending() >= quorum;
         let is_free_soon = free_at.is_some_and(|free_at| free_at <= ends_at);
+
         if (needs_pending || free_at.is_some_and(may_be_earlier)) && !is_free_soon {
             ends_at
         } else {
@@ -159,7 +161,8 @@ impl Attempt {
 
     /// Returns true if this attempt outranks every rival in a split vote. Returns false if it has no rival.
     pub(super) fn is_strongest(&self) -> bool {
-        let (token, owner) = (Some(self.claim.token), self.claim.owner.clone());
+        let token = Some(self.claim.token);
+        let owner = self.claim.owner.clone();
         let ours = Contender { nodes: self.tally.granted(), token, owner };
         ours.nodes > 0 && self.tally.strongest().is_some_and(|other| ours > other)
     }
@@ -171,6 +174,7 @@ impl Attempt {
         if has(Bug::CleanUpSkipsOlderAsk) {
             return !has_nothing;
         }
+
         self.outstanding[node] > 0 || !has_nothing
     }
 }

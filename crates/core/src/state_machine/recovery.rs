@@ -11,7 +11,7 @@ use crate::event::{Event, FormerOutcome};
 use crate::moment::{Moment, micros};
 use crate::mutant::{Bug, has};
 use crate::name::{HostFingerprint, Owner};
-use crate::reply::{Ended, NodeIndex, Operation, Successor};
+use crate::reply::{Ended, NodeIndex, Operation, Successor, Token};
 use crate::tally::Contender;
 
 impl Core {
@@ -25,11 +25,14 @@ impl Core {
     /// Recovers the lock if a quorum reports an owner that is known to be dead. Returns true if this ended the lock
     /// check.
     pub(super) fn recover_dead_holder(&mut self, now: Moment) -> bool {
-        let (Some(mut dead_holder), Phase::Checking(check)) = (self.recovery.dead_holder, &self.phase) else {
+        let Some(mut dead_holder) = self.recovery.dead_holder else { return false };
+        let Phase::Checking(check) = &self.phase else { return false };
+        let Some((holder, until)) = check.tally.holder() else { return false };
+        let Some(token) = holder.token else { return false };
+        if !self.is_dead(dead_holder, &holder) {
             return false;
-        };
-        let dead = check.tally.holder().filter(|(holder, _)| self.is_dead(dead_holder, holder));
-        let Some((Contender { owner, token: Some(token), .. }, until)) = dead else { return false };
+        }
+
         let is_sidecar = matches!(dead_holder, DeadHolder::Sidecar { .. });
         let mut can_work = self.eligibility.app.can_work();
         if has(Bug::RecoveryWithoutApp) {
@@ -41,39 +44,59 @@ impl Core {
             self.phase = Phase::Waiting { check_at };
             return true;
         }
+
         self.recovery.dead_holder = None;
         if has(Bug::SidecarReleases) {
             dead_holder = DeadHolder::Wrapper;
         }
-        let (outcome, ended, successor) = match dead_holder {
+
+        let owner = holder.owner;
+        let release = match dead_holder {
+            // The app may still be working, so the lock moves to this process without ever being free.
             DeadHolder::Sidecar { min_tenure } => {
-                let mut has_min_tenure = self.nodes_time(now).is_some_and(|time| token + micros(min_tenure) <= time);
-                if has(Bug::CrashLoopKeeps) {
-                    has_min_tenure = true;
-                }
-                if !has_min_tenure {
+                if !self.has_min_tenure(now, token, min_tenure) {
                     // This may be a crash loop: let the lock expire, and let the other replicas campaign first.
                     self.cooldown(now, until.since(now) + self.timing().crash_loop_head_start());
                     self.report(Event::Former { outcome: FormerOutcome::Left, token });
                     return false;
                 }
-                let Some(recovered_owner) = self.reserve_recovered_owner(now, &owner) else { return false };
+
+                let Some(successor) = self.reserve_recovered_owner(now, &owner) else { return false };
+                self.report(Event::Former { outcome: FormerOutcome::Moved, token });
                 // `Released` would wake the standbys.
-                (FormerOutcome::Moved, Ended::Aborted, Some(recovered_owner))
+                Operation::Release { owner, token, ended: Ended::Aborted, successor: Some(successor) }
             }
-            DeadHolder::Wrapper | DeadHolder::Leadership(_) => (FormerOutcome::Released, Ended::Released, None),
+            // The work is dead too, so any replica may lead at once.
+            DeadHolder::Wrapper | DeadHolder::Leadership(_) => {
+                self.report(Event::Former { outcome: FormerOutcome::Released, token });
+                Operation::Release { owner, token, ended: Ended::Released, successor: None }
+            }
         };
-        self.report(Event::Former { outcome, token });
+
         let nodes: Vec<NodeIndex> = (0..self.nodes.len()).collect();
-        self.start_release(now, NO_ATTEMPT, &nodes, Operation::Release { owner, token, ended, successor });
+        self.start_release(now, NO_ATTEMPT, &nodes, release);
+
+        // The release needs time to reach the nodes before the next lock check.
         self.phase = Phase::Waiting { check_at: now + self.timing().node_timeout() };
         true
     }
 
+    /// Returns true if the leadership with this token began at least `min_tenure` ago. A token is at least the nodes'
+    /// time at its election (rule 18).
+    fn has_min_tenure(&self, now: Moment, token: Token, min_tenure: Duration) -> bool {
+        if has(Bug::CrashLoopKeeps) {
+            return true;
+        }
+
+        self.nodes_time(now).is_some_and(|time| token + micros(min_tenure) <= time)
+    }
+
+    /// Returns true if the caller's proof covers `holder`. An equal identity alone proves nothing.
     fn is_dead(&self, dead_holder: DeadHolder, holder: &Contender) -> bool {
         if holder.owner.identity() != Some(self.config.identity.as_str()) {
             return false;
         }
+
         match dead_holder {
             DeadHolder::Leadership(token) => holder.token == Some(token),
             DeadHolder::Sidecar { .. } | DeadHolder::Wrapper => {
@@ -93,11 +116,13 @@ impl Core {
         if has(Bug::RecoveryReusesOwner) {
             owner = dead.clone();
         }
+
         let mut within = self.timing().ttl();
         self.recovery.recovered_owner = Some(Box::new(RecoveredOwner { owner: owner.clone(), until: now + within }));
         if has(Bug::RecoveryReservesShortly) {
             within = self.timing().handover_reservation();
         }
+
         Some(Successor { owner, within })
     }
 
@@ -107,6 +132,7 @@ impl Core {
         if has(Bug::RecoveryOfLongerTtl) {
             return;
         }
+
         if ttl > self.timing().ttl() {
             self.recovery.dead_holder.take_if(|dead_holder| matches!(dead_holder, DeadHolder::Sidecar { .. }));
         }

@@ -16,7 +16,7 @@ use crate::mutant::{Bug, has};
 use crate::name::Owner;
 use crate::node_tracker::{KeyFault, NodeTracker};
 use crate::reply::{Answer, NodeIndex, Operation, Outcome, Reply, Verdict};
-use crate::tally::{Ballot, Tally};
+use crate::tally::{Ballot, Contender, Tally};
 
 /// The number of lock checks per survey. This follows a growing fleet at negligible cost.
 const SURVEY_EVERY: u64 = 10;
@@ -27,6 +27,13 @@ const EARLY_SURVEY: u64 = 1;
 /// The numbers of standbys that acquire a released lock without checking it first. Of two, one always gets a majority
 /// of the nodes; more would split the vote.
 const FEW_STANDBYS: RangeInclusive<u64> = 1..=2;
+
+/// The kind of round after which a standby sleeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum EndedRound {
+    LockCheck,
+    LostAttempt,
+}
 
 impl Core {
     /// Returns true if a release notification may start an attempt without another lock check (rule 17).
@@ -51,10 +58,11 @@ impl Core {
         }
     }
 
+    /// Asks all nodes for the state of the lock, which takes no votes from a candidate (rule 7).
     pub(super) fn start_check(&mut self, now: Moment) {
         let round = self.next_round();
         self.standby.woken = false;
-        let nodes = self.nodes.len();
+
         let mut quarantine = self.timing().quarantine();
         if has(Bug::LongTtlForAll) {
             quarantine = quarantine.max(self.lock.reported_quarantine);
@@ -65,10 +73,13 @@ impl Core {
         if has(Bug::DoubleQuarantine) {
             quarantine *= 2;
         }
+
+        let nodes = self.nodes.len();
         for node in 0..nodes {
             self.nodes[node].pending_check = NonZeroU64::new(round);
             self.ask(node, NO_ATTEMPT, round, Operation::Check { quarantine });
         }
+
         self.phase = Phase::Checking(LockCheck {
             round,
             timer: RoundTimer::new(now, self.config.quorum),
@@ -76,6 +87,7 @@ impl Core {
         });
     }
 
+    /// Counts a node's reply, and decides the lock check if that is possible now.
     pub(super) fn handle_check(&mut self, now: Moment, reply: &Reply) {
         let ballot = match &reply.outcome {
             Outcome::Answer(answer) => self.read_check(reply, answer),
@@ -85,6 +97,7 @@ impl Core {
             | Outcome::Unsent
             | Outcome::Failed(_) => Ballot::Unknown,
         };
+
         if let Phase::Checking(check) = &mut self.phase {
             check.timer.note(reply);
             check.tally.cast(reply.node, ballot);
@@ -94,6 +107,7 @@ impl Core {
 
     /// Converts the answer to a lock check into the vote that an attempt could expect.
     fn read_check(&mut self, reply: &Reply, answer: &Answer) -> Ballot {
+        // An untrusted node regains its vote at a known time, like a node in quarantine (rule 9).
         let no_vote = match self.nodes[reply.node].untrusted_until(self.timing().quarantine()) {
             Some(until) if until > reply.received => Ballot::Quarantined { until },
             _ => Ballot::Void,
@@ -101,11 +115,14 @@ impl Core {
         if self.cross_node_error(reply.node).is_some() {
             return no_vote;
         }
+
         self.note_holders_ttl(answer.ttl);
+
         let is_ours = |owner: &Owner| {
             self.recovery.recovered_owner() == Some(owner) || owner.is_reserved_for(&self.config.identity)
         };
         let is_reserved = answer.owner.as_ref().is_some_and(is_ours);
+
         match answer.verdict {
             // The lock is reserved for this replica, so it counts as free.
             Verdict::Seen if is_reserved && !answer.quarantined && self.counts(reply, answer) => {
@@ -135,17 +152,14 @@ impl Core {
     /// Converts another owner's key into a ballot. A key without an expiry is not a vote (rule 3).
     pub(super) fn read_holder(&mut self, reply: &Reply, answer: &Answer) -> Ballot {
         let Some(owner) = answer.owner.clone() else { return Ballot::Void };
-        match answer.left {
-            Some(left) => {
-                self.nodes[reply.node].reported_fault = None;
-                Ballot::Held { owner, token: answer.owner_token, until: reply.received + left }
-            }
-            None => {
-                self.nodes[reply.node].no_expiry = true;
-                self.report_key_fault(reply.node, KeyFault::NoExpiry(owner));
-                Ballot::Unknown
-            }
-        }
+        let Some(left) = answer.left else {
+            self.nodes[reply.node].no_expiry = true;
+            self.report_key_fault(reply.node, KeyFault::NoExpiry(owner));
+            return Ballot::Unknown;
+        };
+
+        self.nodes[reply.node].reported_fault = None;
+        Ballot::Held { owner, token: answer.owner_token, until: reply.received + left }
     }
 
     /// Starts an attempt as soon as a quorum could vote, or sleeps once the round is over (rule 17).
@@ -153,9 +167,14 @@ impl Core {
         if self.recover_dead_holder(now) {
             return;
         }
+
         let Phase::Checking(check) = &self.phase else { return };
         let is_free = check.tally.free() >= self.config.quorum;
+
+        // A free lock starts the app grace and the priority delay, which may both postpone the attempt.
         if is_free {
+            self.eligibility.app.note_free(now);
+
             let timing = self.config.timing();
             // On a Lease, a replica with a higher priority may estimate any number of standbys.
             let standbys = if self.is_on_lease() { u64::MAX } else { self.lock.standbys };
@@ -163,103 +182,117 @@ impl Core {
                 let crowd = Jitter::crowd_spread(standbys, timing);
                 PriorityDelay::step(crowd, check.timer.median().unwrap_or_default(), timing)
             };
-            self.eligibility.app.note_free(now);
+
             // Subscribed standbys were notified. Without any, the others find the lock at their next routine check.
             let next_check = if self.lock.standbys > 0 { Duration::ZERO } else { *timing.check_interval().end() };
             self.eligibility.priority_delay.note_free(now, next_check, step);
         }
+
         if is_free && self.eligibility.may_campaign(now) && self.sequences.nonce.is_some() {
             self.standby.has_decided = true;
             self.note_holder(now, None);
             return self.start_attempt(now);
         }
+
         let is_over = check.tally.pending() == 0 || check.settles_at(self.config.quorum, self.timing()) <= now;
         if is_free || is_over {
             self.standby.has_decided |= check.tally.voting() >= self.config.quorum;
             let tally = check.tally.clone();
-            self.sleep(now, &tally, false);
+            self.sleep(now, &tally, EndedRound::LockCheck);
         }
     }
 
-    /// Schedules the next lock check after a round: when the lock can be free, or after a back-off (rule 20). `lost` is
-    /// true if the round was part of an attempt.
-    pub(super) fn sleep(&mut self, now: Moment, tally: &Tally, lost: bool) {
-        let holder = tally.holder();
+    /// Schedules the next lock check after a round: when the lock can be free, or after a back-off (rule 20).
+    pub(super) fn sleep(&mut self, now: Moment, tally: &Tally, round: EndedRound) {
+        let holder = tally.holder().map(|(Contender { owner, token, .. }, until)| Holder { owner, token, until });
+        let is_held = holder.is_some();
         let is_free = tally.free() >= self.config.quorum;
-        if let Some((holder, _)) = &holder {
+
+        if let Some(holder) = holder {
             self.end_app_cooldown(now, &holder.owner);
             self.eligibility.app.note_taken();
             self.eligibility.priority_delay.note_taken();
+            self.note_holder(now, Some(holder));
+        } else if is_free || self.is_foreign_key_lost(tally) {
+            self.note_holder(now, None);
         }
-        // Another program's key can be due to last for hours, so do not report it as the holder after it was lost.
-        let is_foreign = self.lock.holder.as_ref().is_some_and(|holder| holder.owner.identity().is_none());
-        let is_key_lost = is_foreign && tally.free() + tally.quarantined() >= self.config.quorum;
-        if holder.is_some() || is_free || is_key_lost {
-            self.note_holder(
-                now,
-                holder.clone().map(|(contender, until)| Holder {
-                    owner: contender.owner,
-                    token: contender.token,
-                    until,
-                }),
-            );
-        }
-        let mut check_at = now + self.sequences.jitter.between(self.timing().check_interval());
-        let mut is_settled = holder.is_some() || !(lost || tally.is_contested());
-        if has(Bug::SplitSleeps) {
-            is_settled = true;
-        }
-        match tally.free_at(now) {
-            Some(free_at) if is_settled => {
-                self.standby.undecided = 0;
-                // Other standbys compute the same expiry, so add jitter. The end of this replica's own cooldown needs
-                // none.
-                let mut soon = free_at.max(now + MIN_SLEEP) + self.crowd_jitter();
-                if has(Bug::DoubleExpiryWait) && holder.is_some() {
-                    soon = soon + free_at.since(now);
-                }
-                check_at = check_at.min(soon.max(self.eligibility.ineligible_until()));
-            }
-            free_at => {
-                check_at = check_at.min(now + self.back_off());
-                if lost {
-                    self.standby.back_off_until = check_at;
-                } else if let Some(free_at) = free_at {
-                    // A lock check may have met a key in its last millisecond, which is not a split vote. Check again
-                    // when the key expires.
-                    check_at = check_at.min(free_at.max(now + MIN_SLEEP) + self.crowd_jitter());
-                }
-            }
-        }
+
+        let mut check_at = self.plan_next_check(now, tally, round, is_held);
         if self.standby.woken {
+            // A release was announced during the round, so the tally may be out of date.
             self.standby.woken = false;
             check_at = now + self.delay_after_release(now);
         }
         if is_free && !self.eligibility.may_campaign(now) {
-            // The lock is free, but this replica may not campaign. Sleep until it may, and at most until the next
-            // routine check.
-            let may_lead_at = self
-                .eligibility
-                .app
-                .may_lead_at(now)
-                .filter(|_| !self.eligibility.draining && self.eligibility.work.is_none());
-            let routine_at = now + self.timing().mean_check_interval();
-            let eligible_at = may_lead_at.map_or(routine_at, |may_lead_at| {
-                may_lead_at
-                    .max(self.eligibility.ineligible_until())
-                    .max(self.eligibility.priority_delay.ends_at().unwrap_or_default())
-            });
-            check_at = check_at.max(eligible_at.min(routine_at));
+            check_at = check_at.max(self.next_check_while_ineligible(now));
         }
+
         // A lost attempt has just sent its own release, and only one may be in flight (rule 16).
-        if !lost {
+        if round == EndedRound::LockCheck {
             self.repeat_release(now, tally);
         }
         self.survey_if_due();
-        for (at, node) in self.nodes.iter_mut().enumerate() {
-            node.vote = tally.ballot(at).vote();
+
+        for (node, tracker) in self.nodes.iter_mut().enumerate() {
+            tracker.vote = tally.ballot(node).vote();
         }
         self.phase = Phase::Waiting { check_at };
+    }
+
+    /// Returns true if the known holder is another program, and a quorum no longer shows its key. Such a key can be due
+    /// to last for hours, and must not be reported as the holder for that long.
+    fn is_foreign_key_lost(&self, tally: &Tally) -> bool {
+        let is_foreign = self.lock.holder.as_ref().is_some_and(|holder| holder.owner.identity().is_none());
+        is_foreign && tally.free() + tally.quarantined() >= self.config.quorum
+    }
+
+    /// Returns the time of the next lock check that follows from a round's ballots, and updates the back-off.
+    fn plan_next_check(&mut self, now: Moment, tally: &Tally, round: EndedRound, is_held: bool) -> Moment {
+        let routine_at = now + self.sequences.jitter.between(self.timing().check_interval());
+        let free_at = tally.free_at(now);
+
+        // The keys of a split vote are about to be released, so their expiry does not show when the lock is free.
+        let mut is_settled = is_held || (round == EndedRound::LockCheck && !tally.is_contested());
+        if has(Bug::SplitSleeps) {
+            is_settled = true;
+        }
+
+        if is_settled && let Some(free_at) = free_at {
+            self.standby.undecided = 0;
+
+            // Other standbys compute the same expiry, so add jitter. The end of this replica's own cooldown needs none.
+            let mut soon = free_at.max(now + MIN_SLEEP) + self.crowd_jitter();
+            if has(Bug::DoubleExpiryWait) && is_held {
+                soon = soon + free_at.since(now);
+            }
+            return routine_at.min(soon.max(self.eligibility.ineligible_until()));
+        }
+
+        let mut check_at = routine_at.min(now + self.back_off());
+        if round == EndedRound::LostAttempt {
+            self.standby.back_off_until = check_at;
+        } else if let Some(free_at) = free_at {
+            // A lock check may have met a key in its last millisecond, which is not a split vote. Check again when the
+            // key expires.
+            check_at = check_at.min(free_at.max(now + MIN_SLEEP) + self.crowd_jitter());
+        }
+
+        check_at
+    }
+
+    /// Returns the time from which this replica may campaign for a free lock, or that of the next routine check if the
+    /// former is later or unknown.
+    fn next_check_while_ineligible(&self, now: Moment) -> Moment {
+        let eligibility = &self.eligibility;
+        let routine_at = now + self.timing().mean_check_interval();
+        if eligibility.draining || eligibility.work.is_some() {
+            return routine_at;
+        }
+
+        let Some(may_lead_at) = eligibility.app.may_lead_at(now) else { return routine_at };
+        let delay_ends_at = eligibility.priority_delay.ends_at().unwrap_or_default();
+        let eligible_at = may_lead_at.max(eligibility.ineligible_until()).max(delay_ends_at);
+        eligible_at.min(routine_at)
     }
 
     /// Returns a random back-off, which doubles with every consecutive undecided round.
@@ -282,19 +315,25 @@ impl Core {
         }
     }
 
+    /// Records the lock's holder and its last sign of leadership, and reports a change of owner.
     pub(super) fn note_holder(&mut self, now: Moment, holder: Option<Holder>) {
         // A reserved lock has no holder.
         let holder = holder.filter(|holder| !holder.owner.is_reservation());
-        if let Some(holder) = holder.as_ref().filter(|holder| self.shows_leadership(now, holder)) {
+
+        if let Some(holder) = &holder
+            && self.shows_leadership(now, holder)
+        {
             // A lock check can come seconds after the extend that it reveals. Another program's TTL is unknown.
-            let extended_at = holder.token.map_or(holder.until, |_| holder.until - self.timing().ttl());
+            let extended_at = if holder.token.is_some() { holder.until - self.timing().ttl() } else { holder.until };
             self.lock.last_led = self.lock.last_led.max(Some(now.min(extended_at)));
         }
+
         let owner = |holder: &Option<Holder>| holder.as_ref().map(|holder| holder.owner.clone());
         if owner(&holder) != owner(&self.lock.holder) {
             let token = holder.as_ref().and_then(|holder| holder.token);
             self.report(Event::HolderChanged { owner: owner(&holder), token });
         }
+
         self.lock.holder = holder;
     }
 
@@ -306,6 +345,8 @@ impl Core {
         if !check.is_multiple_of(SURVEY_EVERY) && check != EARLY_SURVEY {
             return;
         }
+
+        // The surveys rotate through the nodes that have not failed.
         let up: Vec<NodeIndex> = (0..self.nodes.len()).filter(|node| self.nodes[*node].failed.is_none()).collect();
         let pick = usize::try_from(check / SURVEY_EVERY + check % SURVEY_EVERY).unwrap_or(0);
         if let Some(node) = up.get(pick % up.len().max(1)) {

@@ -182,7 +182,7 @@ impl AppHealth {
 
     /// Returns the health to publish, or `None` if health is not a condition of leadership.
     pub(super) fn view(&self) -> Option<bool> {
-        self.grace.map(|_| self.can_work())
+        if self.grace.is_some() { Some(self.can_work()) } else { None }
     }
 
     /// Records that a quorum of nodes is free, which starts the app grace.

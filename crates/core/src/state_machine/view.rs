@@ -14,6 +14,7 @@ impl Core {
         let mut answered: Vec<Option<Moment>> = self.nodes.iter().map(NodeTracker::answered).collect();
         answered.sort_unstable_by(|a, b| b.cmp(a));
         let median_clock = self.median_clock();
+
         Leadership {
             phase: self.state(),
             draining: self.eligibility.draining,
@@ -84,6 +85,7 @@ impl Core {
             Phase::Waiting { .. } | Phase::Checking(_) | Phase::Acquiring(_) | Phase::Stopping => None,
         };
         let error = self.error_given_clock(node, median_clock);
+
         NodeView {
             name: self.config.lock_config.nodes[node].clone(),
             up: tracker.answered().is_some() && tracker.failed.is_none(),
@@ -113,6 +115,7 @@ impl Core {
         if tracker.quarantined_until.is_some() {
             return Vote::Quarantined;
         }
+
         // A node that granted a lost attempt is free again.
         if tracker.vote == Vote::Granted { Vote::Free } else { tracker.vote }
     }
