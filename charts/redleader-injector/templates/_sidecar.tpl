@@ -1,31 +1,40 @@
 {{/* Returns the library's sidecar for one mode, as JSON: (dict "context" CONTEXT "mode" MODE) */}}
 {{- define "redleader-injector.parts" -}}
-{{- include "redleader.addContext" . -}}
-{{- /* The policy raises each pod's termination grace period as needed. */}}
-{{- $_ := set .Values "terminationGracePeriodSeconds" (include "redleader.terminationNeeded" . | int64) -}}
-{{- include "redleader.checks" . -}}
-{{- $parts := include "redleader.apart" . | fromJson -}}
-{{- $_ := set $parts "grace" .Values.terminationGracePeriodSeconds -}}
-{{- toJson $parts -}}
+  {{- include "redleader.addContext" . -}}
+  {{- /* The policy raises each pod's termination grace period as needed. */}}
+  {{- $_ := set .Values "terminationGracePeriodSeconds" (include "redleader.terminationNeeded" . | int64) -}}
+  {{- include "redleader.checks" . -}}
+
+  {{- $parts := include "redleader.apart" . | fromJson -}}
+  {{- $_ := set $parts "grace" .Values.terminationGracePeriodSeconds -}}
+  {{- toJson $parts -}}
 {{- end -}}
 
 {{/* Returns the settings as JSON: image, mode, the environment variables common to both modes, and `settings`. */}}
 {{- define "redleader-injector.data" -}}
-{{- $label := include "redleader-injector.parts" (dict "context" . "mode" "label") | fromJson -}}
-{{- $readiness := include "redleader-injector.parts" (dict "context" . "mode" "readiness") | fromJson -}}
-{{- $data := dict "image" $label.container.image "mode" .Values.mode -}}
-{{- range $name, $value := $label.settings -}}
-{{- if eq $value (get $readiness.settings $name) }}{{ $_ := set $data $name $value }}{{ end -}}
-{{- end -}}
-{{- range $name, $value := .Values.settings }}{{ $_ := set $data $name $value }}{{ end -}}
-{{- toJson $data -}}
+  {{- $label := include "redleader-injector.parts" (dict "context" . "mode" "label") | fromJson -}}
+  {{- $readiness := include "redleader-injector.parts" (dict "context" . "mode" "readiness") | fromJson -}}
+
+  {{- $data := dict "image" $label.container.image "mode" .Values.mode -}}
+  {{- range $name, $value := $label.settings -}}
+    {{- if eq $value (get $readiness.settings $name) -}}
+      {{- $_ := set $data $name $value -}}
+    {{- end -}}
+  {{- end -}}
+  {{- range $name, $value := .Values.settings -}}
+    {{- $_ := set $data $name $value -}}
+  {{- end -}}
+  {{- toJson $data -}}
 {{- end -}}
 
 {{/* Returns the container as a CEL expression, with policy variables for the fields that depend on the pod. */}}
 {{- define "redleader-injector.container" -}}
-{{- $container := deepCopy .container -}}
-{{- $_ := set $container "env" (dict "cel" (printf "%s + variables.env" (include "redleader-injector.cel" $container.env))) -}}
-{{- $_ := set (first $container.ports) "containerPort" (dict "cel" "int(variables.port)") -}}
-{{- range list "resources" "securityContext" }}{{ $_ := set $container . (dict "cel" (print "variables." .)) }}{{ end -}}
-{{- include "redleader-injector.cel" $container -}}
+  {{- $container := deepCopy .container -}}
+  {{- $env := printf "%s + variables.env" (include "redleader-injector.cel" $container.env) -}}
+  {{- $_ := set $container "env" (dict "cel" $env) -}}
+  {{- $_ := set (first $container.ports) "containerPort" (dict "cel" "int(variables.port)") -}}
+  {{- range list "resources" "securityContext" -}}
+    {{- $_ := set $container . (dict "cel" (print "variables." .)) -}}
+  {{- end -}}
+  {{- include "redleader-injector.cel" $container -}}
 {{- end -}}

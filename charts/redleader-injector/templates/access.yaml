@@ -1,16 +1,24 @@
-{{- /* Lets the pods of each listed namespace set role labels. An admission policy limits that permission to the labels. */ -}}
-{{- $label := dict "context" . "mode" "label" }}{{ include "redleader.addContext" $label -}}
+{{- /*
+Lets the pods of each listed namespace set role labels. An admission policy limits that permission to the labels.
+*/ -}}
+{{- $label := dict "context" . "mode" "label" -}}
+{{- include "redleader.addContext" $label -}}
 {{- $metadata := include "redleader-injector.kept" (list . "redleader-roles") -}}
+
 {{- include "redleader.limitFirst" (dict "context" . "policy" "first.redleader-roles") }}
-{{- include "redleader.limitPolicy" (dict "metadata" $metadata "accounts" (include "redleader.lacksOtherPermission" .)) }}
+{{- $accounts := include "redleader.lacksOtherPermission" . }}
+{{- include "redleader.limitPolicy" (dict "metadata" $metadata "accounts" $accounts) }}
+
 {{- range uniq .Values.namespaces }}
-{{- include "redleader.binding" (dict "metadata" (include "redleader-injector.kept" (list $ (print "redleader-roles." .))) "policy" "redleader-roles" "namespace" .) }}
+  {{- $bindingMetadata := include "redleader-injector.kept" (list $ (print "redleader-roles." .)) }}
+  {{- include "redleader.binding" (dict "metadata" $bindingMetadata "policy" "redleader-roles" "namespace" .) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {{- $metadata | nindent 2 }}
   namespace: {{ . | quote }}
-rules: {{- print (include "redleader.rules" $label) (include "redleader.mark" "first.redleader-roles") | trim | nindent 2 }}
+  {{- $rules := print (include "redleader.rules" $label) (include "redleader.mark" "first.redleader-roles") }}
+rules: {{- $rules | trim | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -2,7 +2,15 @@
 {{- $readiness := include "redleader-injector.parts" (dict "context" . "mode" "readiness") | fromJson -}}
 {{- $resources := $label.container.resources | default dict -}}
 {{- $security := $label.container.securityContext | default dict -}}
-{{- include "redleader.values" . -}}{{- $lock := ternary "REDLEADER_LEASE" "REDLEADER_LOCK" .Values.lease.enabled -}}
+{{- include "redleader.values" . -}}
+
+{{- $lock := "REDLEADER_LEASE" -}}
+{{- $defaultLock := "object.metadata.labels['redleader.dev/inject']" -}}
+{{- if not .Values.lease.enabled -}}
+  {{- $lock = "REDLEADER_LOCK" -}}
+  {{- $defaultLock = print "'redleader:' + request.namespace + '/' + " $defaultLock -}}
+{{- end -}}
+
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata: {{- include "redleader.metadata" (dict "context" . "name" "redleader-injector" "global" true) | nindent 2 }}
@@ -25,7 +33,7 @@ spec:
     - name: lock
       expression: >-
         variables.annotations[?'redleader.dev/{{ $lock }}'].orValue(
-        {{ if not .Values.lease.enabled }}'redleader:' + request.namespace + '/' + {{ end }}object.metadata.labels['redleader.dev/inject'])
+        {{ $defaultLock }})
     - name: port
       expression: >-
         variables.annotations[?'redleader.dev/REDLEADER_LISTEN'].orValue(
@@ -88,7 +96,8 @@ spec:
         object.spec.?resources.?requests.hasValue() || object.spec.?resources.?limits.hasValue() ? dyn({})
         {{- if and $resources (not ($resources.limits).cpu) }}
         : object.spec.containers.all(c, c.?resources.?limits[?'cpu'].hasValue())
-        ? dyn({{ include "redleader.fixedResources" (dict "values" .Values) | fromJson | include "redleader-injector.cel" }})
+          {{- $fixedResources := include "redleader.fixedResources" (dict "values" .Values) | fromJson }}
+        ? dyn({{ include "redleader-injector.cel" $fixedResources }})
         {{- end }}
         : dyn({{ include "redleader-injector.cel" $resources }})
     - name: resources

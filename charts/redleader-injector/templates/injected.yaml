@@ -1,13 +1,16 @@
+{{- $metadata := include "redleader-injector.kept" (list . "redleader-injected") -}}
+{{- $selector := "matchExpressions: [{key: redleader.dev/inject, operator: Exists}]" -}}
+
 # Rejects labelled pods without the sidecar, which would run alongside the leader. This policy is kept after an uninstall.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata: {{- include "redleader-injector.kept" (list . "redleader-injected") | nindent 2 }}
+metadata: {{- $metadata | nindent 2 }}
 spec:
-  {{- include "redleader.matching" (list "CREATE" "pods" "matchExpressions: [{key: redleader.dev/inject, operator: Exists}]") | nindent 2 }}
+  {{- include "redleader.matching" (list "CREATE" "pods" $selector) | nindent 2 }}
   validations:
     - expression: "object.spec.?initContainers.orValue([]).exists(c, c.name == 'redleader')"
       messageExpression: >-
         'the pod has the label redleader.dev/inject and gets no redleader: '
         + object.metadata.?annotations[?'redleader.dev/fault'].orValue(
         'install the chart redleader-injector, or remove the label; if a policy or webhook adds the label, list the namespace in the value namespaces')
-{{- include "redleader.binding" (dict "metadata" (include "redleader-injector.kept" (list . "redleader-injected")) "policy" "redleader-injected") }}
+{{- include "redleader.binding" (dict "metadata" $metadata "policy" "redleader-injected") }}

@@ -1,10 +1,12 @@
 {{- include "redleader.values" . -}}
-{{- if .Values.monitoring.podMonitor.enabled }}
+{{- $monitor := .Values.monitoring.podMonitor -}}
+{{- if $monitor.enabled }}
+  {{- $metadata := dict "context" . "name" "redleader-injector" "labels" $monitor.labels }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata: {{- include "redleader.metadata" (dict "context" . "name" "redleader-injector" "labels" .Values.monitoring.podMonitor.labels) | nindent 2 }}
+metadata: {{- include "redleader.metadata" $metadata | nindent 2 }}
 spec:
   namespaceSelector: {any: true}
   selector: {matchExpressions: [{key: redleader.dev/inject, operator: Exists}]}
-  podMetricsEndpoints: [{port: redleader, path: /metrics, interval: {{ .Values.monitoring.podMonitor.interval | quote }}}]
+  podMetricsEndpoints: [{port: redleader, path: /metrics, interval: {{ $monitor.interval | quote }}}]
 {{- end }}

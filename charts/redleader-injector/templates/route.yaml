@@ -1,9 +1,12 @@
+{{- $metadata := include "redleader-injector.kept" (list . "redleader-route") -}}
+{{- $selector := "matchLabels: {redleader.dev/route: leader}" -}}
+
 # Makes a labelled Service select only the leader, regardless of its chart. This policy is kept after an uninstall.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
-metadata: {{- include "redleader-injector.kept" (list . "redleader-route") | nindent 2 }}
+metadata: {{- $metadata | nindent 2 }}
 spec:
-  {{- include "redleader.matching" (list "CREATE, UPDATE" "services" "matchLabels: {redleader.dev/route: leader}") | nindent 2 }}
+  {{- include "redleader.matching" (list "CREATE, UPDATE" "services" $selector) | nindent 2 }}
   reinvocationPolicy: IfNeeded
   matchConditions:
     - {name: has-a-selector, expression: has(object.spec.selector)}
@@ -14,5 +17,5 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding
-metadata: {{- include "redleader-injector.kept" (list . "redleader-route") | nindent 2 }}
+metadata: {{- $metadata | nindent 2 }}
 spec: {policyName: redleader-route}

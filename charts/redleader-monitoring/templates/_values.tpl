@@ -1,58 +1,30 @@
+{{/* Returns the name of the chart's objects. A long name is shortened, and ends in a hash to remain unique. */}}
 {{- define "redleader-monitoring.fullname" -}}
-{{- $name := .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name)) -}}
-{{- if gt (len $name) 52 -}}
-{{- printf "%s-%s" (trunc 43 $name | trimSuffix "-") (sha256sum $name | trunc 8) -}}
-{{- else -}}
-{{- $name | trimSuffix "-" -}}
-{{- end -}}
+  {{- $name := printf "%s-%s" .Release.Name .Chart.Name -}}
+  {{- if .Values.fullnameOverride -}}
+    {{- $name = .Values.fullnameOverride -}}
+  {{- else if contains .Chart.Name .Release.Name -}}
+    {{- $name = .Release.Name -}}
+  {{- end -}}
+
+  {{- if gt (len $name) 52 -}}
+    {{- printf "%s-%s" (trunc 43 $name | trimSuffix "-") (sha256sum $name | trunc 8) -}}
+  {{- else -}}
+    {{- $name | trimSuffix "-" -}}
+  {{- end -}}
 {{- end -}}
 
 {{/*
 Adds the keys that the library's templates need to a values section: (dict "context" CONTEXT "section" SECTION)
 */}}
 {{- define "redleader-monitoring.complete" -}}
-{{- $release := set (deepCopy .context.Release) "Namespace" (.section.namespace | default .context.Release.Namespace) -}}
-{{- $_ := set .section "context" (set (omit .context "Release") "Release" $release) -}}
-{{- $_ := set .section "name" (include "redleader-monitoring.fullname" .context) -}}
-{{- $_ := set .section "clusterLabel" .context.Values.clusterLabel -}}
-{{- $_ := set .section "commonLabels" .context.Values.commonLabels -}}
-{{- $_ := set .section "labels" (include "redleader.overlay" (list .section.commonLabels .section.labels) | fromYaml) -}}
-{{- end -}}
+  {{- $namespace := .section.namespace | default .context.Release.Namespace -}}
+  {{- $release := set (deepCopy .context.Release) "Namespace" $namespace -}}
+  {{- $_ := set .section "context" (set (omit .context "Release") "Release" $release) -}}
 
-{{/* Rejects `rules` values that would have no effect or would suppress an alert without anyone noticing. */}}
-{{- define "redleader-monitoring.checkRules" -}}
-{{- $names := list -}}
-{{- $alerts := list -}}
-{{- $excluded := .exclude | default list -}}
-{{- range (fromYaml .file).groups -}}
-  {{- range $rule := .rules -}}
-    {{- $name := .alert | default .record -}}
-    {{- $names = append $names $name -}}
-    {{- with .alert }}{{ $alerts = append $alerts . }}{{ end -}}
-    {{- range $excluded -}}
-      {{- if and (has . (regexFindAll "\\w+:[\\w:]+" $rule.expr -1)) (not (has $name $excluded)) -}}
-        {{- fail (printf "rules.exclude: %s needs %s; leave out both or none" $name .) -}}
-      {{- end -}}
-    {{- end -}}
-  {{- end -}}
-{{- end -}}
-{{- range $excluded -}}
-  {{- if not (has . $names) -}}
-    {{- fail (printf "rules.exclude: there is no rule %s; the rules are %s" . (join ", " $names)) -}}
-  {{- end -}}
-{{- end -}}
-{{- range $key := list "severity" "for" -}}
-  {{- range $name, $_ := get $ $key | default dict -}}
-    {{- if not (has $name $alerts) -}}
-      {{- fail (printf "rules.%s: there is no alert %s; the alerts are %s" $key $name (join ", " $alerts)) -}}
-    {{- end -}}
-  {{- end -}}
-{{- end -}}
-{{- $groupings := regexFindAll "by \\([^)]*\\)" .file -1 | join "" | replace "by (cluster" .clusterLabel -}}
-{{- /* Earlier charts accept `statefulset`, so the one alert that needs this label keeps its own instead. */ -}}
-{{- range $label := without (regexFindAll "\\w+" $groupings -1) "statefulset" -}}
-  {{- if hasKey ($.additionalRuleLabels | default dict) $label -}}
-    {{- fail (printf "rules.additionalRuleLabels.%s: the rules tell alerts apart by this label, and Prometheus drops all alerts of a rule if two have the same labels; route by a label of your own, such as team, and name a cluster in externalLabels of Prometheus" $label) -}}
-  {{- end -}}
-{{- end -}}
+  {{- $_ := set .section "name" (include "redleader-monitoring.fullname" .context) -}}
+  {{- $_ := set .section "clusterLabel" .context.Values.clusterLabel -}}
+  {{- $_ := set .section "commonLabels" .context.Values.commonLabels -}}
+  {{- $labels := include "redleader.overlay" (list .section.commonLabels .section.labels) | fromYaml -}}
+  {{- $_ := set .section "labels" $labels -}}
 {{- end -}}

@@ -11,8 +11,9 @@ spec:
   # By name, because `redleader inject` chooses a number that the app does not use.
   podMetricsEndpoints: [{port: redleader, path: /metrics, interval: 15s}]
 {{- end }}
+
 {{- if .Values.podMonitor.chartPods }}
-{{- $name = printf "%s-chart-pods" $name }}
+  {{- $name = printf "%s-chart-pods" $name }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

@@ -1,8 +1,8 @@
 {{- include "redleader.values" . -}}
 {{- $rules := deepCopy .Values.rules }}
 {{- if $rules.enabled }}
-{{- include "redleader-monitoring.complete" (dict "context" . "section" $rules) }}
-{{- $_ := set $rules "file" (.Files.Get "files/rules.yaml") }}
-{{- include "redleader-monitoring.checkRules" $rules }}
-{{- include "redleader.prometheusRule" $rules }}
+  {{- include "redleader-monitoring.complete" (dict "context" . "section" $rules) }}
+  {{- $_ := set $rules "file" (.Files.Get "files/rules.yaml") }}
+  {{- include "redleader-monitoring.checkRules" $rules }}
+  {{- include "redleader.prometheusRule" $rules }}
 {{- end }}

@@ -1,46 +1,52 @@
-{{/* The app's container. It runs alongside the sidecar, or with redleader as its first process. */}}
+{{/* Returns the app's container. It runs alongside the sidecar, or with redleader as its first process. */}}
 {{- define "redleader.app" -}}
 name: app
-image: {{ include "redleader.imageOf" (dict "context" . "image" .Values.app.image "digest" .Values.app.imageDigest) | quote }}
-{{- range $field := list "imagePullPolicy" "securityContext" "resources" "envFrom" }}
-{{- with get $.Values.app $field }}
+  {{- $imageParts := dict "context" . "image" .Values.app.image "digest" .Values.app.imageDigest }}
+image: {{ include "redleader.imageOf" $imageParts | quote }}
+  {{- range $field := list "imagePullPolicy" "securityContext" "resources" "envFrom" }}
+    {{- with get $.Values.app $field }}
 {{ dict $field . | toYaml }}
-{{- end }}
-{{- end }}
-{{- if .Values.wrap.enabled }}
+    {{- end }}
+  {{- end }}
+
+  {{- if .Values.wrap.enabled }}
 command: [{{ include "redleader.binary" . }}, run, --]
 args: {{- concat .Values.app.command (.Values.app.args | default list) | toYaml | nindent 2 }}
-env: {{- include "redleader.mergedEnv" (list (include "redleader.env" . | fromYamlArray) .Values.app.env) | trim | nindent 2 }}
+    {{- $wrapperEnv := include "redleader.env" . | fromYamlArray }}
+env: {{- include "redleader.mergedEnv" (list $wrapperEnv .Values.app.env) | trim | nindent 2 }}
 {{ include "redleader.probes" . }}
-{{- else }}
-{{- include "redleader.appProbes" . }}
-{{- range $field := list "command" "args" }}
-{{- with get $.Values.app $field }}
+  {{- else }}
+    {{- include "redleader.appProbes" . }}
+    {{- range $field := list "command" "args" }}
+      {{- with get $.Values.app $field }}
 {{ dict $field . | toYaml }}
-{{- end }}
-{{- end }}
-{{- /* The sidecar's URL, which serves /readyz, /leader and the fencing token. */}}
-{{- $url := dict "name" "REDLEADER_URL" "value" (printf "http://127.0.0.1:%s" (include "redleader.port" .)) }}
+      {{- end }}
+    {{- end }}
+
+    {{- /* The sidecar's URL, which serves /readyz, /leader and the fencing token. */}}
+    {{- $url := dict "name" "REDLEADER_URL" "value" (printf "http://127.0.0.1:%s" (include "redleader.port" .)) }}
 env: {{- include "redleader.mergedEnv" (list (list $url) .Values.app.env) | trim | nindent 2 }}
-{{- with include "redleader.containerPorts" . | trim }}
+    {{- with include "redleader.containerPorts" . | trim }}
 ports: {{- . | nindent 2 }}
-{{- end }}
-{{- end }}
-{{- with include "redleader.appMounts" . | trim }}
+    {{- end }}
+  {{- end }}
+
+  {{- with include "redleader.appMounts" . | trim }}
 volumeMounts: {{- . | nindent 2 }}
-{{- end }}
+  {{- end }}
 {{- end -}}
 
+{{/* Returns the volume mounts of the app's container. */}}
 {{- define "redleader.appMounts" -}}
-{{- if .Values.wrap.enabled }}
-{{- include "redleader.mounts" . }}
-{{- else }}
-{{- include "redleader.leadershipMount" . }}
-{{- if .Values.app.serviceAccountToken }}
+  {{- if .Values.wrap.enabled }}
+    {{- include "redleader.mounts" . }}
+  {{- else }}
+    {{- include "redleader.leadershipMount" . }}
+    {{- if .Values.app.serviceAccountToken }}
 {{ include "redleader.tokenMount" . }}
-{{- end }}
-{{- end }}
-{{- with .Values.app.volumeMounts }}
+    {{- end }}
+  {{- end }}
+  {{- with .Values.app.volumeMounts }}
 {{ toYaml . }}
-{{- end }}
+  {{- end }}
 {{- end -}}

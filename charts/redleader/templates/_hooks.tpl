@@ -5,7 +5,10 @@ where RULES are the pod's RBAC rules as YAML. A pod without rules gets no servic
 The optional key "annotations" applies to all of the hook's objects.
 */}}
 
-{{/* The component keeps its released name, which users' NetworkPolicies may select. */}}
+{{/*
+Returns the labels that select hook pods. The component keeps its released name, which users' NetworkPolicies may
+select. Takes the context.
+*/}}
 {{- define "redleader.hookPodLabels" -}}
 app.kubernetes.io/name: {{ include "redleader.labelValue" .Chart.Name | quote }}
 app.kubernetes.io/instance: {{ include "redleader.labelValue" .Release.Name | quote }}
@@ -14,34 +17,55 @@ app.kubernetes.io/component: errand
 
 {{/* Returns a hook's metadata. "isPod" adds the pod labels and annotations, and "weight" sets the hook weight. */}}
 {{- define "redleader.hookMetadata" -}}
-{{- $hook := dict "helm.sh/hook" .hook "helm.sh/hook-weight" (.weight | default "0") "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
-{{- if not .weight }}{{ $_ := set $hook "helm.sh/hook-output-log-policy" "hook-failed" }}{{ end -}}
-{{- $pod := ternary (include "redleader.hookPodMetadata" .context | fromYaml) dict (.isPod | default false) -}}
-{{- $annotations := include "redleader.overlay" (list $pod.annotations $hook .annotations) | fromYaml -}}
-{{- include "redleader.metadata" (dict "context" .context "name" .name "labels" $pod.labels "annotations" $annotations) -}}
+  {{- $hook := dict
+    "helm.sh/hook" .hook
+    "helm.sh/hook-weight" (.weight | default "0")
+    "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
+  {{- /* Only the RBAC objects have a weight, and they have no log. */ -}}
+  {{- if not .weight -}}
+    {{- $_ := set $hook "helm.sh/hook-output-log-policy" "hook-failed" -}}
+  {{- end -}}
+
+  {{- $pod := dict -}}
+  {{- if .isPod -}}
+    {{- $pod = include "redleader.hookPodMetadata" .context | fromYaml -}}
+  {{- end -}}
+
+  {{- $annotations := include "redleader.overlay" (list $pod.annotations $hook .annotations) | fromYaml -}}
+  {{- include "redleader.metadata"
+    (dict "context" .context "name" .name "labels" $pod.labels "annotations" $annotations) -}}
 {{- end -}}
 
+{{/* Returns a hook pod's labels and annotations. Takes the context. */}}
 {{- define "redleader.hookPodMetadata" -}}
-{{- include "redleader.podMetadata" (dict "context" . "values" (.Values.errands | default dict) "labels" (include "redleader.hookPodLabels" . | fromYaml)) -}}
+  {{- $values := .Values.errands | default dict -}}
+  {{- $labels := include "redleader.hookPodLabels" . | fromYaml -}}
+  {{- include "redleader.podMetadata" (dict "context" . "values" $values "labels" $labels) -}}
 {{- end -}}
 
 {{/*
 Returns the ServiceAccount, Role and RoleBinding. They are hooks too, created before the pod and deleted with it.
 */}}
 {{- define "redleader.hookAccess" -}}
-{{- $hook := merge (dict "weight" "-5") (omit . "context") (dict "context" .context) -}}
-{{- if .context.Values.serviceAccount.create }}
+  {{- $hook := merge (dict "weight" "-5") (omit . "context") (dict "context" .context) -}}
+  {{- $metadata := include "redleader.hookMetadata" $hook -}}
+
+  {{- if .context.Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
-metadata: {{- include "redleader.hookMetadata" $hook | nindent 2 }}
+metadata: {{- $metadata | nindent 2 }}
 automountServiceAccountToken: false
 ---
-{{- end }}
-{{- include "redleader.role" (dict "name" .name "account" (include "redleader.hookAccount" .) "rules" .rules "metadata" (include "redleader.hookMetadata" $hook) "context" .context) }}
+  {{- end }}
+
+  {{- $account := include "redleader.hookAccount" . }}
+  {{- include "redleader.role"
+    (dict "context" .context "name" .name "account" $account "rules" .rules "metadata" $metadata) }}
 {{- end -}}
 
+{{/* Returns the name of the service account that gets the hook's RBAC rules. */}}
 {{- define "redleader.hookAccount" -}}
-{{- ternary .name (include "redleader.serviceAccountName" .context) .context.Values.serviceAccount.create -}}
+  {{- ternary .name (include "redleader.serviceAccountName" .context) .context.Values.serviceAccount.create -}}
 {{- end -}}
 
 {{/* Returns a hook's Job without its containers. "seconds" is the Job's deadline. */}}
@@ -65,25 +89,32 @@ spec:
 {{/* Returns the pod spec without containers. "withoutRedis" marks a pod that does not connect to the Redis nodes. */}}
 {{- define "redleader.hookPodSpec" -}}
 restartPolicy: Never
-{{- /* A pod without its own RBAC rules reads the Lease with the replicas' service account. */}}
-{{- $hasToken := or .rules .context.Values.lease.enabled }}
-{{- if $hasToken }}
-serviceAccountName: {{ ternary (include "redleader.serviceAccountName" .context) (include "redleader.hookAccount" .) (empty .rules) | quote }}
-{{- end }}
+  {{- $hasToken := or .rules .context.Values.lease.enabled }}
+  {{- if .rules }}
+serviceAccountName: {{ include "redleader.hookAccount" . | quote }}
+  {{- else if $hasToken }}
+    {{- /* A pod without its own RBAC rules reads the Lease with the replicas' service account. */}}
+serviceAccountName: {{ include "redleader.serviceAccountName" .context | quote }}
+  {{- end }}
 automountServiceAccountToken: false
 {{ include "redleader.podSettings" (dict "context" .context "values" .context.Values) }}
-{{- $volumes := empty .withoutRedis | ternary (include "redleader.nodesVolumes" .context) "" }}
-{{- if $hasToken }}{{ $volumes = printf "%s\n%s" $volumes (include "redleader.tokenVolume" .context) }}{{ end }}
-{{- with trim $volumes }}
+
+  {{- $volumes := "" }}
+  {{- if not .withoutRedis }}
+    {{- $volumes = include "redleader.nodesVolumes" .context }}
+  {{- end }}
+  {{- if $hasToken }}
+    {{- $volumes = print $volumes "\n" (include "redleader.tokenVolume" .context) }}
+  {{- end }}
+  {{- with trim $volumes }}
 volumes: {{- . | nindent 2 }}
-{{- end }}
-{{- /*
-Only node affinity is copied: the replicas' anti-affinity would exclude every Kubernetes node that runs one.
-*/}}
-{{- with (.context.Values.affinity).nodeAffinity }}
+  {{- end }}
+
+  {{- /* The replicas' anti-affinity is not copied: it would exclude every Kubernetes node that runs a replica. */}}
+  {{- with (.context.Values.affinity).nodeAffinity }}
 affinity:
   nodeAffinity: {{- toYaml . | nindent 4 }}
-{{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/*
@@ -93,42 +124,17 @@ Returns a container that connects to the backend: (dict "context" CONTEXT "pod" 
 name: {{ .name }}
 {{ include "redleader.imageLines" (dict "context" .context "runsProxy" false) }}
 args: {{- toJson .args | nindent 2 }}
-{{- $namespace := dict "name" "POD_NAMESPACE" "value" .context.Release.Namespace }}
-env: {{- include "redleader.mergedEnv" (list (list $namespace) (include "redleader.nodesEnv" .context | fromYamlArray) .context.Values.extraEnv) | trim | nindent 2 }}
-{{- $mounts := include "redleader.nodesMounts" .context -}}
-{{- if or .pod.rules .context.Values.lease.enabled }}{{ $mounts = printf "%s\n%s" $mounts (include "redleader.tokenMount" .context) }}{{ end -}}
-{{- with trim $mounts }}
+
+  {{- $namespace := dict "name" "POD_NAMESPACE" "value" .context.Release.Namespace }}
+  {{- $backendEnv := include "redleader.nodesEnv" .context | fromYamlArray }}
+  {{- $envLayers := list (list $namespace) $backendEnv .context.Values.extraEnv }}
+env: {{- include "redleader.mergedEnv" $envLayers | trim | nindent 2 }}
+
+  {{- $mounts := include "redleader.nodesMounts" .context }}
+  {{- if or .pod.rules .context.Values.lease.enabled }}
+    {{- $mounts = print $mounts "\n" (include "redleader.tokenMount" .context) }}
+  {{- end }}
+  {{- with trim $mounts }}
 volumeMounts: {{- . | nindent 2 }}
-{{- end }}
-{{- end -}}
-
-{{/* True if `redleader wait` can ask the API server whether the leader is Ready and belongs to this revision. */}}
-{{- define "redleader.asksForWorkload" -}}
-{{- if and .Values.rbac.create (not (include "redleader.isImageBefore" (dict "context" . "minor" 3))) }}true{{ end -}}
-{{- end -}}
-
-{{/*
-Returns the arguments of `redleader wait`. With a custom identity, the lock holder does not identify a pod, so any
-leader is accepted.
-*/}}
-{{- define "redleader.waitArguments" -}}
-{{- $arguments := list "wait" "--timeout" .Values.wait.timeout -}}
-{{- $hasIdentity := false -}}
-{{- range concat (include "redleader.env" . | fromYamlArray) (.Values.app.env | default list) -}}
-{{- if eq .name "REDLEADER_IDENTITY" }}{{ $hasIdentity = true }}{{ end -}}
-{{- end -}}
-{{- if and (include "redleader.asksForWorkload" .) (not $hasIdentity) -}}
-{{- $arguments = concat $arguments (list "--workload" (printf "deployment/%s" (include "redleader.fullname" .))) -}}
-{{- end -}}
-{{- toJson $arguments -}}
-{{- end -}}
-
-{{- define "redleader.waitRules" -}}
-{{- /* `list` only explains a stuck rollout. An installer that may not list pods has to set allReplicasStopped. */ -}}
-- {apiGroups: [""], resources: [pods], verbs: [get{{ if not .Values.allReplicasStopped }}, list{{ end }}]}
-- {apiGroups: [apps], resources: [replicasets], verbs: [get]}
-- {apiGroups: [apps], resources: [deployments], resourceNames: [{{ include "redleader.fullname" . | quote }}], verbs: [get]}
-{{- with include "redleader.lease" . }}
-- {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [{{ . | quote }}], verbs: [get]}
-{{- end }}
+  {{- end }}
 {{- end -}}

@@ -1,4 +1,4 @@
-{{/* Parts of NOTES.txt that need a calculation. */}}
+{{/* Parts of NOTES.txt that need a calculation. _note_sections.tpl has the longer texts. */}}
 
 {{/* Returns the argument of `kubectl exec` that selects the leader's pod in a release without a Service. */}}
 {{- define "redleader.leaderPod" -}}
@@ -19,14 +19,19 @@
 {{/* Returns a warning if a leader survives a shorter outage of its backend than with the default values. */}}
 {{- define "redleader.toleranceNote" -}}
   {{- $timing := include "redleader.timing" . | fromJson -}}
-  {{- $grace := include "redleader.grace" . | include "redleader.milliseconds" | int64 | default (int64 $timing.grace) -}}
+  {{- $givenGrace := include "redleader.grace" . | include "redleader.milliseconds" | int64 -}}
+  {{- $grace := $givenGrace | default (int64 $timing.grace) -}}
+
   {{- /* docs/concepts/timing.md has both formulas, and their results with the default values. */ -}}
   {{- $retry := ternary 1500 (mul 2 (int64 $timing.node)) .Values.lease.enabled -}}
   {{- $default := ternary 6000 1400 .Values.lease.enabled -}}
   {{- $tolerance := sub (int64 $timing.validity) (add $grace (int64 $timing.renew) $retry) | max 0 -}}
+
   {{- if lt $tolerance (int64 $default) -}}
-WARNING: A leader steps down if its backend stalls for {{ $tolerance }} ms, instead of {{ $default }} ms with the default values.
-Raise ttl, or lower grace from {{ include "redleader.duration" $grace }}: see docs/concepts/timing.md#timers-and-defaults.
+    {{- print "WARNING: A leader steps down if its backend stalls for " $tolerance " ms, "
+      "instead of " $default " ms with the default values.\n"
+      "Raise ttl, or lower grace from " (include "redleader.duration" $grace) ": "
+      "see docs/concepts/timing.md#timers-and-defaults." -}}
   {{- end -}}
 {{- end -}}
 
@@ -45,6 +50,7 @@ expand. Correcting the order here would change the lock during a rollout.
       {{- $late = append $late .name -}}
     {{- end -}}
   {{- end -}}
+
   {{- with $late -}}
 WARNING: $({{ first . }}) is not expanded in the lock's name, because app.env or extraEnv sets it after the lock.
 Stop all replicas before you remove that entry or write the name out, because that changes the lock.

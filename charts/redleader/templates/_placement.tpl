@@ -5,30 +5,26 @@ Returns the settings common to all pods: (dict "context" CONTEXT "values" VALUES
 of the Redis nodes.
 */}}
 {{- define "redleader.podSettings" -}}
-{{- $fields := pick .values "nodeSelector" "tolerations" "priorityClassName" -}}
+  {{- $scheduling := pick .values "nodeSelector" "tolerations" "priorityClassName" -}}
+  {{- $fields := merge $scheduling
+    (dict "imagePullSecrets" .context.Values.imagePullSecrets "securityContext" .values.podSecurityContext) -}}
 enableServiceLinks: false
-{{- range $field, $value := merge $fields (dict "imagePullSecrets" .context.Values.imagePullSecrets "securityContext" .values.podSecurityContext) }}
-{{- with $value }}
+  {{- range $field, $value := $fields }}
+    {{- with $value }}
 {{ dict $field . | toYaml }}
-{{- end }}
-{{- end }}
-{{- with .context.Values.podSpec }}
+    {{- end }}
+  {{- end }}
+  {{- with .context.Values.podSpec }}
 {{ toYaml . }}
-{{- end }}
+  {{- end }}
 {{- end -}}
 
-{{- define "redleader.nodeSelectorLabels" -}}
-app.kubernetes.io/name: {{ include "redleader.labelValue" .Chart.Name | quote }}
-app.kubernetes.io/instance: {{ include "redleader.labelValue" .Release.Name | quote }}
-app.kubernetes.io/component: node
-{{- end -}}
-
-{{/* A pod's metadata: (dict "context" CONTEXT "values" VALUES "labels" LABELS "annotations" ANNOTATIONS) */}}
+{{/* Returns a pod's metadata: (dict "context" CONTEXT "values" VALUES "labels" LABELS "annotations" ANNOTATIONS) */}}
 {{- define "redleader.podMetadata" -}}
 labels: {{- include "redleader.overlay" (list .context.Values.commonLabels .values.podLabels .labels) | nindent 2 }}
-{{- with include "redleader.overlay" (list .context.Values.commonAnnotations .values.podAnnotations .annotations) }}
+  {{- with include "redleader.overlay" (list .context.Values.commonAnnotations .values.podAnnotations .annotations) }}
 annotations: {{- . | nindent 2 }}
-{{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/*
@@ -37,27 +33,30 @@ instead of a second spread constraint: the scheduler ignores both constraints on
 label, and small clusters have no zones. (dict "values" VALUES "selector" LABELS "hosts" POLICY)
 */}}
 {{- define "redleader.spread" -}}
-{{- $isDefault := kindIs "invalid" .values.topologySpreadConstraints -}}
-{{- $selector := dict "matchLabels" .selector -}}
-{{- $affinity := .values.affinity | default dict -}}
-{{- if and $isDefault (not (hasKey $affinity "podAntiAffinity")) -}}
-{{- $term := dict "topologyKey" "topology.kubernetes.io/zone" "labelSelector" $selector -}}
-{{- $zones := dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)) -}}
-{{- $affinity = merge (dict "podAntiAffinity" $zones) $affinity -}}
-{{- end -}}
-{{- with $affinity }}
+  {{- $isDefault := kindIs "invalid" .values.topologySpreadConstraints -}}
+  {{- $selector := dict "matchLabels" .selector -}}
+
+  {{- $affinity := .values.affinity | default dict -}}
+  {{- if and $isDefault (not (hasKey $affinity "podAntiAffinity")) -}}
+    {{- $term := dict "topologyKey" "topology.kubernetes.io/zone" "labelSelector" $selector -}}
+    {{- $preference := dict "weight" 100 "podAffinityTerm" $term -}}
+    {{- $zones := dict "preferredDuringSchedulingIgnoredDuringExecution" (list $preference) -}}
+    {{- $affinity = merge (dict "podAntiAffinity" $zones) $affinity -}}
+  {{- end -}}
+  {{- with $affinity }}
 affinity: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- if $isDefault }}
+  {{- end }}
+
+  {{- if $isDefault }}
 topologySpreadConstraints:
   - maxSkew: 1
     topologyKey: kubernetes.io/hostname
     whenUnsatisfiable: {{ .hosts }}
     labelSelector: {{- toYaml $selector | nindent 6 }}
-{{- else if .values.topologySpreadConstraints }}
+  {{- else if .values.topologySpreadConstraints }}
 topologySpreadConstraints:
-  {{- range .values.topologySpreadConstraints }}
+    {{- range .values.topologySpreadConstraints }}
   - {{ merge (dict) . (dict "labelSelector" $selector) | toYaml | nindent 4 | trim }}
+    {{- end }}
   {{- end }}
-{{- end }}
 {{- end -}}

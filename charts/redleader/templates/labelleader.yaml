@@ -1,16 +1,27 @@
 {{- $running := include "redleader.running" . | fromJson -}}
-{{- $switchesToLabel := and (eq (include "redleader.mode" .) "label") (ne (toString $running.mode) "label") (gt (len (include "redleader.ports" . | fromJsonArray)) 0) -}}
+{{- $switchesToLabel := and (eq (include "redleader.mode" .) "label") (ne (toString $running.mode) "label") -}}
+{{- $isNeeded := and $switchesToLabel (include "redleader.ports" . | fromJsonArray) -}}
 {{- /* The admission policy forbids the pods' own service account to give another pod the leader role. */}}
 {{- $isForbidden := and .Values.admissionPolicy.enabled (not .Values.serviceAccount.create) -}}
-{{- if and .Values.labelLeader.enabled $switchesToLabel (not $isForbidden) (include "redleader.asksForWorkload" .) }}
-{{- $hookPod := dict "context" . "name" (printf "%s-label" (include "redleader.fullname" .)) "hook" "pre-upgrade" "withoutRedis" true -}}
-{{- $selector := list -}}
-{{- range $key, $value := include "redleader.selectorLabels" . | fromYaml }}{{ $selector = append $selector (printf "%s=%s" $key $value) }}{{ end }}
-{{- include "redleader.hookAccess" (set $hookPod "rules" "- {apiGroups: [\"\"], resources: [pods], verbs: [list, patch]}") }}
+
+{{- if and .Values.labelLeader.enabled $isNeeded (not $isForbidden) (include "redleader.asksForWorkload" .) }}
+  {{- $selector := list -}}
+  {{- range $key, $value := include "redleader.selectorLabels" . | fromYaml -}}
+    {{- $selector = append $selector (printf "%s=%s" $key $value) -}}
+  {{- end -}}
+
+  {{- $hookPod := dict
+    "context" .
+    "name" (print (include "redleader.fullname" .) "-label")
+    "hook" "pre-upgrade"
+    "rules" `- {apiGroups: [""], resources: [pods], verbs: [list, patch]}`
+    "seconds" 180
+    "withoutRedis" true -}}
+  {{- include "redleader.hookAccess" $hookPod }}
 ---
 # The Service is about to select the leader by a label that pods in other modes lack. This Job labels the current leader, so
 # that it receives requests until the rollout replaces it. If rendered without cluster access, it may have nothing to do.
-{{ include "redleader.hookJob" (set $hookPod "seconds" 180) }}
+{{ include "redleader.hookJob" $hookPod }}
       containers:
         - name: redleader
           {{- include "redleader.imageLines" (dict "context" . "runsProxy" false) | nindent 10 }}

@@ -1,10 +1,11 @@
 {{- $name := include "redleader.fullname" . -}}
 {{- $port := include "redleader.port" . -}}
 {{- if and .Values.monitoring.podMonitor.enabled .Values.monitoring.serviceMonitor.enabled }}
-{{- fail "monitoring.podMonitor and monitoring.serviceMonitor would scrape every pod twice: enable one of them" }}
+  {{- fail "monitoring.podMonitor and monitoring.serviceMonitor would scrape every pod twice: enable one of them" }}
 {{- end }}
+
 {{- with .Values.monitoring.podMonitor }}
-{{- if .enabled }}
+  {{- if .enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata: {{- include "redleader.metadata" (dict "context" $ "name" $name "labels" .labels) | nindent 2 }}
@@ -14,14 +15,16 @@ spec:
   podMetricsEndpoints:
     # A native sidecar's port is referenced by number. Many operator versions lack the newer `portNumber` field.
     - {targetPort: {{ $port }}, path: /metrics, interval: {{ .interval }}}
+  {{- end }}
 {{- end }}
-{{- end }}
+
 {{- with .Values.monitoring.serviceMonitor }}
-{{- if .enabled }}
-{{- $component := dict "app.kubernetes.io/component" "metrics" }}
+  {{- if .enabled }}
+    {{- $serviceName := print (include "redleader.hostName" $) "-metrics" }}
+    {{- $component := dict "app.kubernetes.io/component" "metrics" }}
 apiVersion: v1
 kind: Service
-metadata: {{- include "redleader.metadata" (dict "context" $ "name" (printf "%s-metrics" (include "redleader.hostName" $)) "labels" $component) | nindent 2 }}
+metadata: {{- include "redleader.metadata" (dict "context" $ "name" $serviceName "labels" $component) | nindent 2 }}
 spec:
   clusterIP: None
   # Standbys are scraped even if they are not Ready.
@@ -39,5 +42,5 @@ spec:
     matchLabels: {{- toYaml (merge (dict) $component (include "redleader.selectorLabels" $ | fromYaml)) | nindent 6 }}
   endpoints:
     - {port: redleader, path: /metrics, interval: {{ .interval }}}
-{{- end }}
+  {{- end }}
 {{- end }}

@@ -30,12 +30,13 @@ spec:
       {{- with .Values.networkPolicy.from }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
-{{- if include "redleader.ownNodes" . }}
+
+  {{- if include "redleader.ownNodes" . }}
 ---
 # Restricts access to the Redis nodes, because any client that can write the lock's keys controls the election.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: {{- include "redleader.metadata" (dict "context" . "name" (printf "%s-nodes" (include "redleader.hostName" .))) | nindent 2 }}
+metadata: {{- include "redleader.metadata" (dict "context" . "name" (include "redleader.nodesName" .)) | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{- include "redleader.nodeSelectorLabels" . | nindent 6 }}
@@ -48,7 +49,7 @@ spec:
         - podSelector:
             matchLabels: {{- include "redleader.hookPodLabels" . | nindent 14 }}
         {{- with .Values.networkPolicy.nodesFrom }}
-        {{- toYaml . | nindent 8 }}
+          {{- toYaml . | nindent 8 }}
         {{- end }}
-{{- end }}
+  {{- end }}
 {{- end }}

@@ -1,5 +1,11 @@
-{{- $byMode := and (eq (include "redleader.mode" .) "label") (or (kindIs "invalid" .Values.replicas) (gt (int64 .Values.replicas) 1)) -}}
-{{- if ternary $byMode .Values.pdb.enabled (kindIs "invalid" .Values.pdb.enabled) }}
+{{- include "redleader.values" . -}}
+{{- $hasStandbys := or (kindIs "invalid" .Values.replicas) (gt (int64 .Values.replicas) 1) -}}
+{{- $isEnabled := .Values.pdb.enabled -}}
+{{- if kindIs "invalid" $isEnabled -}}
+  {{- $isEnabled = and (eq (include "redleader.mode" .) "label") $hasStandbys -}}
+{{- end -}}
+
+{{- if $isEnabled }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {{- include "redleader.metadata" (dict "context" . "name" (include "redleader.fullname" .)) | nindent 2 }}

@@ -1,7 +1,11 @@
 {{- include "redleader.values" . -}}
 {{- $rules := .Values.monitoring.rules }}
 {{- if $rules.enabled }}
-{{- include "redleader.prometheusRule" (dict
-    "context" . "name" (include "redleader.fullname" .) "file" ((index .Subcharts "redleader-files").Files.Get "rules.yaml")
-    "labels" $rules.labels "exclude" $rules.excludeRules "runbookUrl" $rules.runbookUrl) }}
+  {{- include "redleader.prometheusRule" (dict
+    "context" .
+    "name" (include "redleader.fullname" .)
+    "file" ((index .Subcharts "redleader-files").Files.Get "rules.yaml")
+    "labels" $rules.labels
+    "exclude" $rules.excludeRules
+    "runbookUrl" $rules.runbookUrl) }}
 {{- end }}

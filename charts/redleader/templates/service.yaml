@@ -1,17 +1,23 @@
 {{- include "redleader.values" . -}}
 {{- with include "redleader.ports" . | fromJsonArray }}
-{{- if $.Values.proxy.enabled }}
+  {{- $metadata := dict
+    "context" $
+    "name" (include "redleader.hostName" $)
+    "labels" $.Values.service.labels
+    "annotations" $.Values.service.annotations }}
+
+  {{- if $.Values.proxy.enabled }}
 # New connections go to the leader's proxy port. A former leader forwards the requests that still reach it.
-{{- else }}
+  {{- else }}
 # New connections go to the leader. Open connections stay with a former leader until the app closes them.
-{{- end }}
+  {{- end }}
 apiVersion: v1
 kind: Service
-metadata: {{- include "redleader.metadata" (dict "context" $ "name" (include "redleader.hostName" $) "labels" $.Values.service.labels "annotations" $.Values.service.annotations) | nindent 2 }}
+metadata: {{- include "redleader.metadata" $metadata | nindent 2 }}
 spec:
   type: {{ $.Values.service.type }}
   {{- with $.Values.service.spec }}
-  {{- toYaml . | nindent 2 }}
+    {{- toYaml . | nindent 2 }}
   {{- end }}
   selector:
     {{- include "redleader.selectorLabels" $ | nindent 4 }}

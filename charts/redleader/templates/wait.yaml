@@ -1,24 +1,32 @@
 {{- include "redleader.values" . -}}
-{{- if and .Values.wait.enabled (or (kindIs "invalid" .Values.replicas) (gt (int64 .Values.replicas) 0)) }}
-{{- /*
-Allow time for the pod to start: a Job that exceeds its deadline deletes the pod, and with it the error message.
-*/ -}}
-{{- $seconds := div (include "redleader.milliseconds" .Values.wait.timeout | int64) 1000 | add 30 | max 120 -}}
-{{- $hookPod := dict "context" . "name" (printf "%s-wait" (include "redleader.fullname" .)) "hook" "post-install,post-upgrade" -}}
-{{- /*
-Argo CD runs this hook once the Deployment is healthy, and starts no other sync meanwhile. Without a progress deadline,
-it would wait for a broken rollout for ever, and never apply the revert.
-*/ -}}
-{{- if include "redleader.onlyLeaderReady" . -}}
-  {{- $_ := set $hookPod "annotations" (dict "argocd.argoproj.io/hook" "Skip") -}}
-{{- end -}}
-{{- if include "redleader.asksForWorkload" . }}
-{{- include "redleader.hookAccess" (set $hookPod "rules" (include "redleader.waitRules" .)) }}
+{{- $hasReplicas := or (kindIs "invalid" .Values.replicas) (gt (int64 .Values.replicas) 0) -}}
+{{- if and .Values.wait.enabled $hasReplicas }}
+  {{- /*
+  Allow time for the pod to start: a Job that exceeds its deadline deletes the pod, and with it the error message.
+  */ -}}
+  {{- $timeoutSeconds := div (include "redleader.milliseconds" .Values.wait.timeout | int64) 1000 -}}
+  {{- $deadlineSeconds := add $timeoutSeconds 30 | max 120 -}}
+  {{- $name := print (include "redleader.fullname" .) "-wait" -}}
+  {{- $hookPod := dict "context" . "name" $name "hook" "post-install,post-upgrade" "seconds" $deadlineSeconds -}}
+
+  {{- /*
+  Argo CD runs this hook once the Deployment is healthy, and starts no other sync meanwhile. Without a progress
+  deadline, it would wait for a broken rollout for ever, and never apply the revert.
+  */ -}}
+  {{- if include "redleader.onlyLeaderReady" . -}}
+    {{- $_ := set $hookPod "annotations" (dict "argocd.argoproj.io/hook" "Skip") -}}
+  {{- end -}}
+
+  {{- if include "redleader.asksForWorkload" . }}
+    {{- $_ := set $hookPod "rules" (include "redleader.waitRules" .) }}
+    {{- include "redleader.hookAccess" $hookPod }}
 ---
-{{- end }}
+  {{- end }}
 # Waits until a replica of this revision leads and is Ready. If only the leader is Ready, `kubectl rollout status` and
 # Helm 4's `--wait` cannot be used, because they wait for all replicas.
-{{ include "redleader.hookJob" (set $hookPod "seconds" $seconds) }}
+{{ include "redleader.hookJob" $hookPod }}
       containers:
-        - {{ include "redleader.hookContainer" (dict "context" . "pod" $hookPod "name" "redleader" "args" (include "redleader.waitArguments" . | fromJsonArray)) | nindent 10 | trim }}
+        {{- $arguments := include "redleader.waitArguments" . | fromJsonArray }}
+        {{- $container := dict "context" . "pod" $hookPod "name" "redleader" "args" $arguments }}
+        - {{ include "redleader.hookContainer" $container | nindent 10 | trim }}
 {{- end }}

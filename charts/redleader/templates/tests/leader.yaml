@@ -1,6 +1,7 @@
 {{- $hookPod := dict "context" . "name" (printf "%s-test" (include "redleader.fullname" .)) "hook" "test" -}}
 {{- if include "redleader.asksForWorkload" . }}
-{{- include "redleader.hookAccess" (set $hookPod "rules" (include "redleader.waitRules" .)) }}
+  {{- $_ := set $hookPod "rules" (include "redleader.waitRules" .) }}
+  {{- include "redleader.hookAccess" $hookPod }}
 ---
 {{- end }}
 # Checks that a replica of this revision leads and is Ready, and that every Redis node is healthy.
@@ -10,6 +11,9 @@ metadata: {{- include "redleader.hookMetadata" (set $hookPod "isPod" true) | nin
 spec:
   {{- include "redleader.hookPodSpec" $hookPod | nindent 2 }}
   initContainers:
-    - {{ include "redleader.hookContainer" (dict "context" . "pod" $hookPod "name" "leader" "args" (include "redleader.waitArguments" . | fromJsonArray)) | nindent 6 | trim }}
+    {{- $arguments := include "redleader.waitArguments" . | fromJsonArray }}
+    {{- $wait := dict "context" . "pod" $hookPod "name" "leader" "args" $arguments }}
+    - {{ include "redleader.hookContainer" $wait | nindent 6 | trim }}
   containers:
-    - {{ include "redleader.hookContainer" (dict "context" . "pod" dict "name" "redleader" "args" (list "status")) | nindent 6 | trim }}
+    {{- $status := dict "context" . "pod" dict "name" "redleader" "args" (list "status") }}
+    - {{ include "redleader.hookContainer" $status | nindent 6 | trim }}

@@ -1,0 +1,168 @@
+{{/* The sections of NOTES.txt. Each takes the context, and returns text without a line break at either end. */}}
+
+{{/* Returns the arguments of `kubectl exec` between the pod and the subcommand. */}}
+{{- define "redleader.execArguments" -}}
+  {{- $container := ternary "app" "redleader" .Values.wrap.enabled -}}
+  {{- printf "-c %s -- %s" $container (include "redleader.binary" .) -}}
+{{- end -}}
+
+{{/* Explains how other apps use a release that has only Redis nodes. */}}
+{{- define "redleader.nodesOnlyNote" -}}
+  {{- $urls := include "redleader.urls" . | replace ":6379" (printf ".%s:6379" .Release.Namespace) -}}
+  {{- $secret := include "redleader.passwordSecret" . -}}
+This release runs Redis nodes only. Other apps reach them with
+  redis.addresses={ {{- $urls -}} }
+and the password in the Secret {{ $secret }}.
+
+The arguments for `redleader inject` are:
+  --redis-secret={{ $secret }} --env=REDLEADER_REDIS={{ $urls }}
+If the app already has replicas, stop them first, or two instances run at once: see docs/guides/existing-workloads.md.
+For an app in another namespace, first copy the password there:
+  {{ print "kubectl -n " .Release.Namespace " get secret " $secret " -o jsonpath='{.data.password}' | base64 -d"
+    " | kubectl -n NAMESPACE create secret generic " $secret " --from-file=password=/dev/stdin" }}
+  {{- if .Values.networkPolicy.enabled }}
+Admit its pods with networkPolicy.nodesFrom.
+  {{- end }}
+{{- end -}}
+
+{{/* Explains how to show the leader, and how to hand over in a release without a Service. */}}
+{{- define "redleader.electionNote" -}}
+  {{- $name := include "redleader.fullname" . -}}
+  {{- $mode := include "redleader.mode" . -}}
+  {{- $command := include "redleader.execArguments" . -}}
+  {{- $count := ternary "The" (int64 .Values.replicas) (kindIs "invalid" .Values.replicas) -}}
+{{ $count }} replicas of {{ $name }} elect a leader, in mode {{ $mode }} (docs/guides/modes.md), with the lock
+  {{ include "redleader.lock" . }}
+
+To show the leader:
+  kubectl -n {{ .Release.Namespace }} exec deploy/{{ $name }} {{ $command }} status
+  {{- if not (include "redleader.ports" . | fromJsonArray) }}
+To hand over leadership:
+  kubectl -n {{ .Release.Namespace }} exec {{ include "redleader.leaderPod" . }} {{ $command }} resign
+    {{- if and .Values.app.image (not .Values.wrap.enabled) }}
+
+WARNING: The app runs on every replica, and the sidecar does not stop its work on a standby.
+Let it ask $REDLEADER_URL/leader before each unit of work: see docs/guides/singleton-work.md.
+Or set wrap.enabled and app.command, so that it runs only on the leader.
+    {{- end }}
+  {{- end }}
+{{- end -}}
+
+{{/* Explains how requests reach the leader, if the release has a Service. */}}
+{{- define "redleader.serviceNote" -}}
+  {{- with $ports := include "redleader.ports" . | fromJsonArray -}}
+    {{- $service := include "redleader.hostName" $ -}}
+    {{- $namespace := $.Release.Namespace -}}
+    {{- $port := first $ports -}}
+    {{- $servicePort := $port.servicePort | default $port.port | int64 -}}
+Requests to the leader go to http://{{ $service }}.{{ $namespace }}:{{ $servicePort }}.
+To hand over leadership (svc/ selects the leader's pod):
+  kubectl -n {{ $namespace }} exec svc/{{ $service }} {{ include "redleader.execArguments" $ }} resign
+    {{- if $.Values.proxy.enabled }}
+{{ include "redleader.withProxyNote" $ }}
+    {{- else }}
+{{ include "redleader.withoutProxyNote" $ }}
+    {{- end }}
+  {{- end }}
+{{- end -}}
+
+{{/* Explains what a handover does to requests that pass through the proxy. */}}
+{{- define "redleader.withProxyNote" -}}
+{{ print "The proxy passes requests to the app only on the leader. "
+  "During a handover it holds them, and then forwards them to the new leader." }}
+  {{- range include "redleader.proxiedPorts" $ | fromJsonArray }}
+    {{- $behaviour := "TCP; a handover closes open connections" }}
+    {{- if eq .proxy "http" }}
+      {{- $behaviour = "plain HTTP/1.1; clients keep their connections" }}
+    {{- end }}
+  {{ .name }}: proxy port {{ int64 .proxyPort }}, app port {{ int64 .port }}, {{ $behaviour }}
+  {{- end }}
+{{ print "Point ingress controllers to the Service " (include "redleader.replicasServiceName" .) ", "
+  "as the values ingress and httpRoute do: see docs/guides/high-availability.md." }}
+Connections to a pod's app port bypass the proxy: see docs/guides/proxy.md.
+{{- end -}}
+
+{{/* Explains what a handover does to connections that go directly to the app. */}}
+{{- define "redleader.withoutProxyNote" -}}
+  {{- $proxyValues := "proxy.enabled=true" -}}
+  {{- if ne (include "redleader.mode" .) "label" -}}
+    {{- $proxyValues = print $proxyValues ",mode=label" -}}
+  {{- end -}}
+{{ print "The Service then rejects new connections for about " (include "redleader.handoverDelay" .) " "
+  "(handoverDelay), and afterwards sends them to the new leader." }}
+
+WARNING: Open connections, such as HTTP keep-alive or gRPC, stay with the former leader.
+Both pods serve requests until your app closes those connections: see docs/guides/sidecar.md#open-connections.
+With `--set {{ $proxyValues }}`, only the leader's app gets requests: see docs/guides/proxy.md.
+{{- end -}}
+
+{{/* Explains the consequences if standbys are not Ready. */}}
+{{- define "redleader.onlyLeaderReadyNote" -}}
+  {{- if include "redleader.onlyLeaderReady" . -}}
+    {{- $alternative := "use `redleader wait`" -}}
+    {{- if .Values.wait.enabled -}}
+      {{- $alternative = "this command has waited for a leader" -}}
+    {{- end -}}
+Only the leader's pod is Ready; it is normal that the others are not.
+So `kubectl rollout status` and Helm 4's `--wait` never return; {{ $alternative }} instead.
+    {{- if and (not .Values.mode) .Release.IsUpgrade }}
+The release keeps this mode. With `--set mode=label` all replicas are Ready, and the Service selects the leader.
+    {{- end }}
+  {{- end }}
+{{- end -}}
+
+{{/* Names the outages that a Lease, a single Redis node or an even number of them does not tolerate. */}}
+{{- define "redleader.backendNote" -}}
+  {{- $count := len (splitList "," (include "redleader.list" .)) }}
+  {{- if .Values.lease.enabled -}}
+The lock is a Lease: there is no leader during an API server outage. The Lease is kept after an uninstall.
+    {{- if lt (include "redleader.milliseconds" .Values.ttl | int64) 15000 }}
+{{ print "With ttl " .Values.ttl ", a leader survives only short API server outages. "
+  "A Lease defaults to 15s, but `--reuse-values` keeps the ttl of an older release: "
+  "see docs/guides/lease-backend.md#api-server-outages." }}
+    {{- end }}
+  {{- else if eq $count 1 -}}
+There is only one Redis node: while it is unavailable, there is no leader.
+  {{- else if eq (mod $count 2) 0 -}}
+{{ $count }} Redis nodes tolerate no more failures than {{ sub $count 1 }}: use an odd number.
+  {{- end }}
+{{- end -}}
+
+{{/* Announces the delay of the first election, unless Helm has waited for it. */}}
+{{- define "redleader.firstLeaderNote" -}}
+  {{- if and (not .Values.wait.enabled) (or .Values.lease.enabled (include "redleader.ownNodes" .)) -}}
+The first leader is elected after slightly more than one TTL.
+  {{- end }}
+{{- end -}}
+
+{{/* Explains the availability of the bundled Redis nodes. */}}
+{{- define "redleader.bundledNodesNote" -}}
+  {{- if include "redleader.ownNodes" . -}}
+{{ print "The chart runs the Redis nodes itself. "
+  "There is no leader after the loss of a Kubernetes node that has a majority of them." }}
+To survive the loss of any, three Redis nodes need three Kubernetes nodes and nodes.spread=DoNotSchedule.
+{{ print "With fewer, use redis.addresses, or a Kubernetes Lease with lease.enabled=true: "
+  "see docs/guides/helm-chart.md#bundled-redis-nodes." }}
+    {{- if and .Values.priorityClassName (not .Values.nodes.priorityClassName) }}
+
+WARNING: The Redis pods do not inherit priorityClassName, so pods of a lower priority than your app can preempt them.
+Set nodes.priorityClassName={{ .Values.priorityClassName }} too.
+    {{- end }}
+  {{- end }}
+{{- end -}}
+
+{{/* Recommends the monitoring chart if this release installs rules or dashboards. */}}
+{{- define "redleader.duplicateMonitoringNote" -}}
+  {{- if or .Values.monitoring.rules.enabled .Values.monitoring.dashboards.enabled -}}
+monitoring.rules and monitoring.dashboards cover all locks, so each release that enables them installs a duplicate.
+Install the chart redleader-monitoring once instead.
+  {{- end }}
+{{- end -}}
+
+{{/* Asks for the RBAC permissions that the replicas need, if the chart does not grant them. */}}
+{{- define "redleader.missingRbacNote" -}}
+  {{- if and (or (include "redleader.publishes" .) .Values.lease.enabled) (not .Values.rbac.create) -}}
+{{ print "rbac.create is off: grant the service account " (include "redleader.serviceAccountName" .) " "
+  "the RBAC permissions that docs/reference/permissions.md lists." }}
+  {{- end }}
+{{- end -}}

@@ -1,0 +1,46 @@
+{{/* The `redleader wait` command of wait.yaml and `helm test`. These templates take the context. */}}
+
+{{/* True if `redleader wait` can ask the API server whether the leader is Ready and belongs to this revision. */}}
+{{- define "redleader.asksForWorkload" -}}
+  {{- if and .Values.rbac.create (not (include "redleader.isImageBefore" (dict "context" . "minor" 3))) -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/*
+Returns the arguments of `redleader wait`. With a custom identity, the lock holder does not identify a pod, so any
+leader is accepted.
+*/}}
+{{- define "redleader.waitArguments" -}}
+  {{- $hasIdentity := false -}}
+  {{- range concat (include "redleader.env" . | fromYamlArray) (.Values.app.env | default list) -}}
+    {{- if eq .name "REDLEADER_IDENTITY" -}}
+      {{- $hasIdentity = true -}}
+    {{- end -}}
+  {{- end -}}
+
+  {{- $arguments := list "wait" "--timeout" .Values.wait.timeout -}}
+  {{- if and (include "redleader.asksForWorkload" .) (not $hasIdentity) -}}
+    {{- $workload := print "deployment/" (include "redleader.fullname" .) -}}
+    {{- $arguments = concat $arguments (list "--workload" $workload) -}}
+  {{- end -}}
+  {{- toJson $arguments -}}
+{{- end -}}
+
+{{/* Returns the RBAC rules that `redleader wait --workload` needs. */}}
+{{- define "redleader.waitRules" -}}
+  {{- $deployment := include "redleader.fullname" . -}}
+
+  {{- /* `list` only explains a stuck rollout. An installer that may not list pods has to set allReplicasStopped. */ -}}
+  {{- $podVerbs := list "get" -}}
+  {{- if not .Values.allReplicasStopped -}}
+    {{- $podVerbs = append $podVerbs "list" -}}
+  {{- end -}}
+
+- {apiGroups: [""], resources: [pods], verbs: [{{ join ", " $podVerbs }}]}
+- {apiGroups: [apps], resources: [replicasets], verbs: [get]}
+- {apiGroups: [apps], resources: [deployments], resourceNames: [{{ $deployment | quote }}], verbs: [get]}
+  {{- with include "redleader.lease" . }}
+- {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [{{ . | quote }}], verbs: [get]}
+  {{- end }}
+{{- end -}}
