@@ -7,18 +7,24 @@
 Applies the registry and digest from the values to an image: (dict "context" CONTEXT "image" IMAGE "digest" DIGEST)
 */}}
 {{- define "redleader.imageOf" -}}
-{{- $image := .image -}}
-{{- with .digest }}{{ $image = printf "%s@%s" (regexReplaceAll "(:[^:/@]+)?(@.*)?$" $image "") . }}{{ end -}}
-{{- $first := splitList "/" $image | first -}}
-{{- $isNamed := and (contains "/" $image) (or (regexMatch "[.:]" $first) (eq $first "localhost")) -}}
-{{- $registry := (.context.Values.global).imageRegistry | default "" | trimSuffix "/" -}}
-{{- if and $registry (not $isNamed) }}{{ $image = printf "%s/%s" $registry $image }}{{ end -}}
-{{- $image -}}
+  {{- $image := .image -}}
+  {{- with .digest -}}
+    {{- $image = printf "%s@%s" (regexReplaceAll "(:[^:/@]+)?(@.*)?$" $image "") . -}}
+  {{- end -}}
+
+  {{- $first := splitList "/" $image | first -}}
+  {{- $hasRegistry := and (contains "/" $image) (or (regexMatch "[.:]" $first) (eq $first "localhost")) -}}
+  {{- $registry := (.context.Values.global).imageRegistry | default "" | trimSuffix "/" -}}
+  {{- if and $registry (not $hasRegistry) -}}
+    {{- $image = printf "%s/%s" $registry $image -}}
+  {{- end -}}
+  {{- $image -}}
 {{- end -}}
 
 {{/* The default of `image.repository`. scripts/release/manifests puts the registry of a release before it. */}}
 {{- define "redleader.defaultRepository" -}}redleader{{- end -}}
 
+{{/* Returns the reference of the redleader image. */}}
 {{- define "redleader.image" -}}
   {{- include "redleader.values" . -}}
   {{- $repository := .Values.image.repository -}}

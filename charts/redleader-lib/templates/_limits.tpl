@@ -5,13 +5,17 @@ Returns a policy's match constraints: (list OPERATIONS RESOURCES SELECTOR). The 
 because GitOps tools would otherwise report drift.
 */}}
 {{- define "redleader.matching" -}}
+  {{- $operations := index . 0 -}}
+  {{- $resources := index . 1 -}}
+  {{- $selector := index . 2 -}}
+  {{- $target := printf "operations: [%v], resources: [%v]" $operations $resources -}}
 failurePolicy: Fail
 matchConstraints:
   matchPolicy: Equivalent
   namespaceSelector: {}
-  objectSelector: { {{- index . 2 -}} }
+  objectSelector: { {{- $selector -}} }
   resourceRules:
-    - {apiGroups: [""], apiVersions: [v1], operations: [{{ index . 0 }}], resources: [{{ index . 1 }}], scope: Namespaced}
+    - {apiGroups: [""], apiVersions: [v1], {{ $target }}, scope: Namespaced}
 {{- end -}}
 
 {{/*
@@ -34,7 +38,9 @@ Matches service accounts that may not update pods. An account that may update th
 purposes.
 */}}
 {{- define "redleader.lacksOtherPermission" -}}
-request.userInfo.username.startsWith('system:serviceaccount:' + request.namespace + ':') && !authorizer.group('').resource('pods').namespace(request.namespace).check('update').allowed()
+  {{- print
+    "request.userInfo.username.startsWith('system:serviceaccount:' + request.namespace + ':') && "
+    "!authorizer.group('').resource('pods').namespace(request.namespace).check('update').allowed()" -}}
 {{- end -}}
 
 {{/*
@@ -50,7 +56,8 @@ spec:
   policyName: {{ .policy | quote }}
   validationActions: [Deny]
   {{- with .namespace }}
-  matchResources: {matchPolicy: Equivalent, objectSelector: {}, namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ quote . }}}}}
+    {{- $selector := printf "{matchLabels: {kubernetes.io/metadata.name: %s}}" (quote .) }}
+  matchResources: {matchPolicy: Equivalent, objectSelector: {}, namespaceSelector: {{ $selector }}}
   {{- end }}
 {{- end -}}
 
@@ -65,9 +72,12 @@ granted and revoked together.
 
 {{/* Returns the policy and binding for marked accounts. Takes the same arguments as `redleader.binding`. */}}
 {{- define "redleader.limitMarked" -}}
-{{- $isMarked := printf "authorizer.group('').resource('pods').namespace(request.namespace).name('limited-by:%s').check('update').allowed()" .policy -}}
-{{- include "redleader.limitPolicy" (dict "metadata" .metadata "accounts" (printf "%s && %s" (include "redleader.lacksOtherPermission" .) $isMarked)) }}
-{{- include "redleader.binding" . }}
+  {{- $isMarked := printf
+    "authorizer.group('').resource('pods').namespace(request.namespace).name('limited-by:%s').check('update').allowed()"
+    .policy -}}
+  {{- $accounts := printf "%s && %s" (include "redleader.lacksOtherPermission" .) $isMarked -}}
+  {{- include "redleader.limitPolicy" (dict "metadata" .metadata "accounts" $accounts) }}
+  {{- include "redleader.binding" . }}
 {{- end -}}
 
 {{/*
@@ -76,12 +86,18 @@ instead of "metadata". Helm deletes a hook before it runs it again, so the hook 
 chart needs an ordinary policy to cover that gap.
 */}}
 {{- define "redleader.limitFirst" -}}
-{{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-weight" "-10" -}}
-{{- $metadata := include "redleader.metadata" (dict "context" .context "name" .policy "global" true "annotations" $hook) -}}
-{{- $isDue := false -}}
-{{- range list "ValidatingAdmissionPolicy" "ValidatingAdmissionPolicyBinding" -}}
-{{- $version := lookup "admissionregistration.k8s.io/v1" . "" $.policy | dig "metadata" "labels" "helm.sh/chart" "" -}}
-{{- $isDue = or $isDue (ne $version (get (fromYaml $metadata).labels "helm.sh/chart")) -}}
-{{- end -}}
-{{- if $isDue }}{{ include "redleader.limitMarked" (set . "metadata" $metadata) }}{{ end -}}
+  {{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-weight" "-10" -}}
+  {{- $metadata := include "redleader.metadata"
+    (dict "context" .context "name" .policy "global" true "annotations" $hook) -}}
+
+  {{- $isDue := false -}}
+  {{- range $kind := list "ValidatingAdmissionPolicy" "ValidatingAdmissionPolicyBinding" -}}
+    {{- $installed := lookup "admissionregistration.k8s.io/v1" $kind "" $.policy -}}
+    {{- $version := $installed | dig "metadata" "labels" "helm.sh/chart" "" -}}
+    {{- $isDue = or $isDue (ne $version (get (fromYaml $metadata).labels "helm.sh/chart")) -}}
+  {{- end -}}
+
+  {{- if $isDue -}}
+    {{- include "redleader.limitMarked" (set . "metadata" $metadata) -}}
+  {{- end -}}
 {{- end -}}

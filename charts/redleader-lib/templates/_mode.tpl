@@ -1,12 +1,13 @@
 {{/* Routing modes, which determine how requests reach the leader. */}}
 
 {{/* Returns the configured mode, or else the running release's mode, or else `label`. */}}
-{{- define "redleader.mode" -}}{{- include "redleader.values" . -}}
-{{- if .Values.mode -}}
-{{- .Values.mode -}}
-{{- else -}}
-{{- (include "redleader.running" . | fromJson).mode | default "label" -}}
-{{- end -}}
+{{- define "redleader.mode" -}}
+  {{- include "redleader.values" . -}}
+  {{- if .Values.mode -}}
+    {{- .Values.mode -}}
+  {{- else -}}
+    {{- (include "redleader.running" . | fromJson).mode | default "label" -}}
+  {{- end -}}
 {{- end -}}
 
 {{/*
@@ -14,25 +15,33 @@ True if the Service selects the leader by label. It stays true for the upgrade t
 standbys are Ready until the rollout replaces them.
 */}}
 {{- define "redleader.selectsRole" -}}
-{{- $modes := list (include "redleader.mode" .) (include "redleader.running" . | fromJson).mode -}}
-{{- if has "label" $modes }}true{{ end -}}
+  {{- $modes := list (include "redleader.mode" .) (include "redleader.running" . | fromJson).mode -}}
+  {{- if has "label" $modes -}}
+    true
+  {{- end -}}
 {{- end -}}
 
 {{/* True if standbys must be kept from receiving requests. A wrapped worker without ports receives none. */}}
-{{- define "redleader.hasTraffic" -}}{{- include "redleader.values" . -}}
-{{- if or (not .Values.wrap.enabled) .Values.app.port .Values.app.ports }}true{{ end -}}
+{{- define "redleader.hasTraffic" -}}
+  {{- include "redleader.values" . -}}
+  {{- if or (not .Values.wrap.enabled) .Values.app.port .Values.app.ports -}}
+    true
+  {{- end -}}
 {{- end -}}
 
 {{/* True if only the leader is Ready. */}}
 {{- define "redleader.onlyLeaderReady" -}}
-{{- if and (include "redleader.hasTraffic" .) (ne (include "redleader.mode" .) "label") }}true{{ end -}}
+  {{- if and (include "redleader.hasTraffic" .) (ne (include "redleader.mode" .) "label") -}}
+    true
+  {{- end -}}
 {{- end -}}
 
+{{/* Returns the pod's `readinessGates`, which only mode `gate` needs. */}}
 {{- define "redleader.readinessGates" -}}
-{{- if and (eq (include "redleader.mode" .) "gate") (include "redleader.onlyLeaderReady" .) }}
+  {{- if and (eq (include "redleader.mode" .) "gate") (include "redleader.onlyLeaderReady" .) }}
 readinessGates:
   - conditionType: redleader.dev/leader
-{{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/*
@@ -41,17 +50,19 @@ leads. The rollout therefore stops all old pods, or with 99%, which is rounded d
 handed over. Standbys that never become Ready are not a failure, so the progress deadline is disabled (2147483647).
 */}}
 {{- define "redleader.rollout" -}}
-{{- $onlyLeaderReady := include "redleader.onlyLeaderReady" . -}}
-{{- if .Values.strategy }}
+  {{- $onlyLeaderReady := include "redleader.onlyLeaderReady" . -}}
+  {{- if .Values.strategy }}
 strategy: {{- toYaml .Values.strategy | nindent 2 }}
-{{- else if $onlyLeaderReady }}
+  {{- else if $onlyLeaderReady }}
+    {{- $maxUnavailable := ternary "100%" "99%" (empty (include "redleader.awaitsHandover" .)) }}
 strategy:
   type: RollingUpdate
-  rollingUpdate: {maxSurge: 100%, maxUnavailable: {{ ternary "100%" "99%" (empty (include "redleader.awaitsHandover" .)) }}}
-{{- end }}
-{{- if $onlyLeaderReady }}
+  rollingUpdate: {maxSurge: 100%, maxUnavailable: {{ $maxUnavailable }}}
+  {{- end }}
+
+  {{- if $onlyLeaderReady }}
 progressDeadlineSeconds: 2147483647
-{{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/*
@@ -59,11 +70,11 @@ Returns a StatefulSet's update strategy. A rolling update waits for each pod to 
 Ready, you must delete the pods yourself after an upgrade.
 */}}
 {{- define "redleader.statefulRollout" -}}
-{{- if include "redleader.handsOver" . -}}
-  {{- fail (print "rolloutHandover " (include "redleader.handoverNeedsDeployment" .)) -}}
-{{- end -}}
+  {{- if include "redleader.handsOver" . -}}
+    {{- fail (print "rolloutHandover " (include "redleader.handoverNeedsDeployment" .)) -}}
+  {{- end -}}
 podManagementPolicy: Parallel
-{{- if include "redleader.onlyLeaderReady" . }}
+  {{- if include "redleader.onlyLeaderReady" . }}
 updateStrategy: {type: OnDelete}
-{{- end }}
+  {{- end }}
 {{- end -}}

@@ -1,7 +1,18 @@
 {{/* Publishing leadership through the API server. A mode enables the publisher that it depends on. */}}
 
-{{- define "redleader.publishesLabel" -}}{{- if or .Values.publish.label (include "redleader.selectsRole" .) }}true{{ end -}}{{- end -}}
-{{- define "redleader.publishesCondition" -}}{{- if or .Values.publish.condition (eq (include "redleader.mode" .) "gate") }}true{{ end -}}{{- end -}}
+{{/* True if the replicas set the role label on their pods. */}}
+{{- define "redleader.publishesLabel" -}}
+  {{- if or .Values.publish.label (include "redleader.selectsRole" .) -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/* True if the replicas set the leader condition on their pods. */}}
+{{- define "redleader.publishesCondition" -}}
+  {{- if or .Values.publish.condition (eq (include "redleader.mode" .) "gate") -}}
+    true
+  {{- end -}}
+{{- end -}}
 
 {{/* True if a replica with these values reads its pod's status, also after the next upgrade. */}}
 {{- define "redleader.readsPod" -}}
@@ -10,93 +21,33 @@
   {{- end -}}
 {{- end -}}
 
+{{/* True if any publisher is enabled. */}}
 {{- define "redleader.publishes" -}}
-{{- if or (include "redleader.publishesLabel" .) (include "redleader.publishesCondition" .) .Values.publish.lease .Values.publish.events .Values.publish.deletionCost }}true{{ end -}}
+  {{- $label := include "redleader.publishesLabel" . -}}
+  {{- $condition := include "redleader.publishesCondition" . -}}
+  {{- if or $label $condition .Values.publish.lease .Values.publish.events .Values.publish.deletionCost -}}
+    true
+  {{- end -}}
 {{- end -}}
 
+{{/* Returns the environment variables that enable the publishers. */}}
 {{- define "redleader.publishEnv" -}}
-{{- if include "redleader.publishesLabel" . }}
+  {{- if include "redleader.publishesLabel" . }}
 - {name: REDLEADER_KUBE_LABEL, value: "on"}
-{{- end }}
-{{- if include "redleader.publishesCondition" . }}
+  {{- end }}
+  {{- if include "redleader.publishesCondition" . }}
 - {name: REDLEADER_KUBE_CONDITION, value: "on"}
-{{- end }}
-{{- with .Values.publish.lease }}
+  {{- end }}
+  {{- with .Values.publish.lease }}
 - {name: REDLEADER_KUBE_LEASE, value: {{ . | quote }}}
-{{- end }}
-{{- if .Values.publish.events }}
+  {{- end }}
+  {{- if .Values.publish.events }}
 - {name: REDLEADER_KUBE_EVENTS, value: "on"}
-{{- end }}
-{{- /* The label already has the RBAC permissions that the deletion cost needs, so that is its default. */}}
-{{- $cost := .Values.publish.deletionCost }}
-{{- if ternary (include "redleader.publishesLabel" .) $cost (kindIs "invalid" $cost) }}
+  {{- end }}
+
+  {{- /* The label already has the RBAC permissions that the deletion cost needs, so that is its default. */}}
+  {{- $cost := .Values.publish.deletionCost }}
+  {{- if ternary (include "redleader.publishesLabel" .) $cost (kindIs "invalid" $cost) }}
 - {name: REDLEADER_KUBE_DELETION_COST, value: "on"}
-{{- end }}
-{{- end -}}
-
-{{/* Returns the minimal RBAC rules for the enabled publishers. */}}
-{{- define "redleader.rules" -}}
-{{- $label := include "redleader.publishesLabel" . -}}
-{{- $condition := include "redleader.publishesCondition" . -}}
-{{- $verbs := list -}}
-{{- if or $label $condition .Values.publish.lease }}{{ $verbs = append $verbs "get" }}{{ end -}}
-{{- if or $label $condition .Values.publish.deletionCost }}{{ $verbs = append $verbs "watch" }}{{ end -}}
-{{- if or $label .Values.publish.deletionCost }}{{ $verbs = append $verbs "patch" }}{{ end -}}
-{{- if $verbs }}
-- apiGroups: [""]
-  resources: [pods]
-  verbs: {{ toJson $verbs }}
-{{- end }}
-{{- if $condition }}
-- apiGroups: [""]
-  resources: [pods/status]
-  verbs: [patch]
-{{- end }}
-{{- with .Values.publish.lease }}
-{{- include "redleader.leaseRules" (list . "get" "patch") }}
-# Needed to find the pod's Deployment, which owns the Lease so that both are deleted together.
-- apiGroups: [apps]
-  resources: [replicasets]
-  verbs: [get]
-{{- end }}
-{{- if .Values.publish.events }}
-- apiGroups: [events.k8s.io]
-  resources: [events]
-  verbs: [create]
-{{- end }}
-{{- end -}}
-
-{{/* Returns the ServiceAccount, Role and RoleBinding. The last two are omitted if no permissions are needed. */}}
-{{- define "redleader.access" -}}{{- include "redleader.values" . -}}
-{{- if .Values.serviceAccount.create }}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  {{- include "redleader.metadata" (dict "context" . "name" (include "redleader.serviceAccountName" .) "labels" .Values.serviceAccount.labels "annotations" .Values.serviceAccount.annotations) | nindent 2 }}
-# Only the container that calls the API server mounts a token.
-automountServiceAccountToken: false
----
-{{- end }}
-{{- $rules := print (include "redleader.rules" .) (.RedleaderMark | default "") -}}
-{{- with include "redleader.lease" . }}{{ $rules = print $rules (include "redleader.leaseRules" (list . "get" "watch" "update")) }}{{ end -}}
-{{- with .Values.rbac.rules }}{{ $rules = printf "%s\n%s" $rules (toYaml .) }}{{ end -}}
-{{- if and .Values.rbac.create (trim $rules) }}
-{{- $name := include "redleader.fullname" . -}}
-{{- include "redleader.role" (dict "context" . "name" $name "metadata" (include "redleader.metadata" (dict "context" . "name" $name)) "account" (include "redleader.serviceAccountName" .) "rules" $rules) }}
-{{- end }}
-{{- end -}}
-
-{{/* A Role and its RoleBinding: (dict "context" CONTEXT "metadata" YAML "name" NAME "account" ACCOUNT "rules" YAML) */}}
-{{- define "redleader.role" }}
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata: {{- .metadata | nindent 2 }}
-rules: {{- .rules | trim | nindent 2 }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata: {{- .metadata | nindent 2 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .name | quote }}}
-subjects:
-  - {kind: ServiceAccount, name: {{ .account | quote }}, namespace: {{ .context.Release.Namespace | quote }}}
+  {{- end }}
 {{- end -}}

@@ -11,38 +11,55 @@ Returns JSON: `last` is this stage and the previous one; `barred` lists the stag
 this upgrade.
 */}}
 {{- define "redleader.stages" -}}
-{{- $running := include "redleader.running" . | fromJson -}}
-{{- $new := include "redleader.newContender" . | fromJson -}}
-{{- $last := $running.stages | default list -}}
-{{- $forbidden := list -}}
-{{- if not $last -}}
-{{- $last = list (toString .Release.Revision) -}}
-{{- else if ne (toJson $new) (toJson $running.contender) -}}
-{{- $isSafe := empty (include "redleader.faultBetween" (dict "old" $running.contender "new" $new)) -}}
-{{- $forbidden = ternary (rest $last) $last $isSafe -}}
-{{- $last = list (toString .Release.Revision) (first $last) -}}
-{{- end -}}
-{{- dict "last" $last "barred" $forbidden | toJson -}}
+  {{- $running := include "redleader.running" . | fromJson -}}
+  {{- $new := include "redleader.newContender" . | fromJson -}}
+  {{- $revision := toString .Release.Revision -}}
+
+  {{- $last := $running.stages | default list -}}
+  {{- $barred := list -}}
+  {{- if not $last -}}
+    {{- $last = list $revision -}}
+  {{- else if ne (toJson $new) (toJson $running.contender) -}}
+    {{- /* A new stage begins. A rollback may return only to the running stage, and only if this step is safe. */ -}}
+    {{- $runningStage := first $last -}}
+    {{- if include "redleader.faultBetween" (dict "old" $running.contender "new" $new) -}}
+      {{- $barred = $last -}}
+    {{- else -}}
+      {{- $barred = rest $last -}}
+    {{- end -}}
+    {{- $last = list $revision $runningStage -}}
+  {{- end -}}
+
+  {{- dict "last" $last "barred" $barred | toJson -}}
 {{- end -}}
 
+{{/* Returns this stage's pre-rollback hook, and a ConfigMap that blocks the hook of each barred stage. */}}
 {{- define "redleader.rollbackGuard" -}}
-{{- $running := include "redleader.running" . | fromJson -}}
-{{- $stages := include "redleader.stages" . | fromJson -}}
-{{- $name := printf "%s-no-rollback-" (include "redleader.fullname" .) -}}
-{{- $hook := dict "helm.sh/hook" "pre-rollback" "helm.sh/hook-delete-policy" "hook-succeeded" -}}
+  {{- $running := include "redleader.running" . | fromJson -}}
+  {{- $stages := include "redleader.stages" . | fromJson -}}
+  {{- $prefix := printf "%s-no-rollback-" (include "redleader.fullname" .) -}}
+  {{- $name := print $prefix (first $stages.last) -}}
+  {{- $preRollback := dict "helm.sh/hook" "pre-rollback" "helm.sh/hook-delete-policy" "hook-succeeded" -}}
 apiVersion: v1
 kind: ConfigMap
-metadata: {{- include "redleader.metadata" (dict "context" . "name" (print $name (first $stages.last)) "annotations" $hook) | nindent 2 }}
+metadata: {{- include "redleader.metadata" (dict "context" . "name" $name "annotations" $preRollback) | nindent 2 }}
 immutable: false
-{{- range $stages.barred }}
+
+  {{- $preUpgrade := dict "helm.sh/hook" "pre-upgrade" }}
+  {{- $owner := set (pick $running "kind" "name" "uid") "apiVersion" "apps/v1" }}
+  {{- $explanation := print
+    "The lock, its timing or its nodes have changed since revision %s, and two replicas could lead during a rollback. "
+    "Go back by an upgrade." }}
+  {{- range $stage := $stages.barred }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "redleader.metadata" (dict "context" $ "name" (print $name .) "annotations" (dict "helm.sh/hook" "pre-upgrade")) | nindent 2 }}
-  ownerReferences: [{{ set (pick $running "kind" "name" "uid") "apiVersion" "apps/v1" | toJson }}]
+  {{- include "redleader.metadata"
+    (dict "context" $ "name" (print $prefix $stage) "annotations" $preUpgrade) | nindent 2 }}
+  ownerReferences: [{{ toJson $owner }}]
 immutable: true
 data:
-  why: The lock, its timing or its nodes have changed since revision {{ . }}, and two replicas could lead during a rollback. Go back by an upgrade.
-{{- end }}
+  why: {{ printf $explanation $stage }}
+  {{- end }}
 {{- end -}}

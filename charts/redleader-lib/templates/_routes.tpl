@@ -4,13 +4,16 @@ endpoint at once, so the leader's Service is empty for them whenever the leader'
 */}}
 
 {{/* Returns the labels that the pod template needs in addition to its selector. */}}
-{{- define "redleader.podLabels" -}}{{- include "redleader.values" . -}}
-{{- if .Values.proxy.enabled }}redleader.dev/proxy: "true"{{ end -}}
+{{- define "redleader.podLabels" -}}
+  {{- include "redleader.values" . -}}
+  {{- if .Values.proxy.enabled -}}
+    redleader.dev/proxy: "true"
+  {{- end -}}
 {{- end -}}
 
 {{/* Returns a Service's `ports`. It takes a list in the form of `redleader.ports`. */}}
 {{- define "redleader.servicePorts" -}}
-{{- range . }}
+  {{- range . }}
 - name: {{ .name | quote }}
   port: {{ .servicePort | default .port | int64 }}
   targetPort: {{ .name | quote }}
@@ -18,36 +21,55 @@ endpoint at once, so the leader's Service is empty for them whenever the leader'
   {{- with .appProtocol }}
   appProtocol: {{ . | quote }}
   {{- end }}
-{{- end }}
+  {{- end }}
 {{- end -}}
 
-{{- define "redleader.replicasServiceName" -}}{{ include "redleader.hostName" . }}-replicas{{- end -}}
+{{/* Returns the name of the Service over all replicas. */}}
+{{- define "redleader.replicasServiceName" -}}
+  {{- include "redleader.hostName" . }}-replicas
+{{- end -}}
 
-{{/* The Service outlasts the upgrade that turns the proxy off, so that an ingress controller can leave it first. */}}
-{{- define "redleader.replicasService" -}}{{- include "redleader.values" . -}}
-{{- $ports := include "redleader.portsToProxy" . | fromJsonArray -}}
-{{- if and $ports (include "redleader.openProxyPorts" . | fromJsonArray) }}
-{{- $spec := .Values.replicasService.spec | default dict }}
-{{- range $field := list "selector" "ports" "type" }}
-{{- if hasKey $spec $field }}{{ fail (printf "replicasService.spec.%s is managed by the chart: use replicasService.type, service.port and app.ports" $field) }}{{ end }}
-{{- end }}
-{{- if contains `"None"` (pick $spec "clusterIP" "clusterIPs" | toJson) }}
-{{- fail "replicasService.spec.clusterIP cannot be None, because clients of a headless Service connect to the app's own port, also on standbys: leave it out" }}
-{{- end }}
+{{/*
+Returns the Service over all replicas. It outlasts the upgrade that turns the proxy off, so that an ingress controller
+can leave it first.
+*/}}
+{{- define "redleader.replicasService" -}}
+  {{- include "redleader.values" . -}}
+  {{- $ports := include "redleader.portsToProxy" . | fromJsonArray -}}
+  {{- if and $ports (include "redleader.openProxyPorts" . | fromJsonArray) }}
+    {{- $service := .Values.replicasService }}
+    {{- $spec := $service.spec | default dict }}
+    {{- range $field := list "selector" "ports" "type" }}
+      {{- if hasKey $spec $field }}
+        {{- $message :=
+          "replicasService.spec.%s is managed by the chart: use replicasService.type, service.port and app.ports" }}
+        {{- fail (printf $message $field) }}
+      {{- end }}
+    {{- end }}
+    {{- if contains `"None"` (pick $spec "clusterIP" "clusterIPs" | toJson) }}
+      {{- fail (print
+        "replicasService.spec.clusterIP cannot be None, because clients of a headless Service connect to the "
+        "app's own port, also on standbys: leave it out") }}
+    {{- end }}
+
+    {{- $name := include "redleader.replicasServiceName" . }}
+    {{- $ipFamilies := pick ((.Values.service).spec | default dict) "ipFamilies" "ipFamilyPolicy" }}
 # Every replica forwards to the leader. On a pod without the proxy, the port's name would lead to a standby's app.
 apiVersion: v1
 kind: Service
-metadata: {{- include "redleader.metadata" (dict "context" . "name" (include "redleader.replicasServiceName" .) "labels" .Values.replicasService.labels "annotations" .Values.replicasService.annotations) | nindent 2 }}
+metadata:
+  {{- include "redleader.metadata"
+    (dict "context" . "name" $name "labels" $service.labels "annotations" $service.annotations) | nindent 2 }}
 spec:
-  type: {{ .Values.replicasService.type }}
-  {{- with include "redleader.overlay" (list (pick ((.Values.service).spec | default dict) "ipFamilies" "ipFamilyPolicy") $spec) }}
+  type: {{ $service.type }}
+  {{- with include "redleader.overlay" (list $ipFamilies $spec) }}
   {{- . | nindent 2 }}
   {{- end }}
   selector:
     {{- include "redleader.selectorLabels" . | nindent 4 }}
     redleader.dev/proxy: "true"
   ports: {{- include "redleader.servicePorts" $ports | trim | nindent 4 }}
-{{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/*
@@ -55,33 +77,53 @@ Returns the `name` and `port` of the Service that a route points to, as JSON.
 (dict "context" CONTEXT "key" KEY_OF_THE_VALUES "apiVersion" API_VERSION "kind" KIND)
 */}}
 {{- define "redleader.routeBackend" -}}
-{{- $context := .context -}}
-{{- $given := (get $context.Values .key).backend -}}
-{{- $backend := $given | default (ternary "replicas" "leader" $context.Values.proxy.enabled) -}}
-{{- $port := include "redleader.ports" $context | fromJsonArray | first -}}
-{{- if not $port -}}
-{{- fail (printf "%s.enabled needs a port to send requests to: set app.port" .key) -}}
-{{- else if and (eq $backend "replicas") (or (not $context.Values.proxy.enabled) (eq (toString $port.proxy) "none")) -}}
-{{- fail (printf "%s.backend replicas needs proxy.enabled, and the proxy on the first port, because only the proxy keeps requests from a standby's app: set %s.backend=leader" .key .key) -}}
-{{- end -}}
-{{- $running := include "redleader.running" $context | fromJson -}}
-{{- if and (not $given) $context.Values.proxy.enabled $running.replicas (not $running.proxyPorts) -}}
-{{- if lookup .apiVersion .kind $context.Release.Namespace (include "redleader.fullname" $context) -}}
-{{- fail (printf "proxy.enabled would point the %s to a Service that has none of the running pods: upgrade with %s.backend=leader, wait for the rollout, and then set %s.backend=replicas" .kind .key .key) -}}
-{{- end -}}
-{{- end -}}
-{{- $name := include (ternary "redleader.replicasServiceName" "redleader.hostName" (eq $backend "replicas")) $context -}}
-{{- dict "name" $name "port" ($port.servicePort | default $port.port | int64) | toJson -}}
+  {{- $context := .context -}}
+  {{- $given := (get $context.Values .key).backend -}}
+  {{- $backend := $given | default (ternary "replicas" "leader" $context.Values.proxy.enabled) -}}
+  {{- $port := include "redleader.ports" $context | fromJsonArray | first -}}
+  {{- if not $port -}}
+    {{- fail (printf "%s.enabled needs a port to send requests to: set app.port" .key) -}}
+  {{- end -}}
+
+  {{- $isProxied := and $context.Values.proxy.enabled (ne (toString $port.proxy) "none") -}}
+  {{- if and (eq $backend "replicas") (not $isProxied) -}}
+    {{- $message := print
+      "%s.backend replicas needs proxy.enabled, and the proxy on the first port, "
+      "because only the proxy keeps requests from a standby's app: set %s.backend=leader" -}}
+    {{- fail (printf $message .key .key) -}}
+  {{- end -}}
+
+  {{- $running := include "redleader.running" $context | fromJson -}}
+  {{- $turnsProxyOn := and $context.Values.proxy.enabled $running.replicas (not $running.proxyPorts) -}}
+  {{- if and $turnsProxyOn (not $given) -}}
+    {{- if lookup .apiVersion .kind $context.Release.Namespace (include "redleader.fullname" $context) -}}
+      {{- $message := print
+        "proxy.enabled would point the %s to a Service that has none of the running pods: "
+        "upgrade with %s.backend=leader, wait for the rollout, and then set %s.backend=replicas" -}}
+      {{- fail (printf $message .kind .key .key) -}}
+    {{- end -}}
+  {{- end -}}
+
+  {{- $nameTemplate := ternary "redleader.replicasServiceName" "redleader.hostName" (eq $backend "replicas") -}}
+  {{- $name := include $nameTemplate $context -}}
+  {{- dict "name" $name "port" ($port.servicePort | default $port.port | int64) | toJson -}}
 {{- end -}}
 
-{{- define "redleader.ingress" -}}{{- include "redleader.values" . -}}
-{{- $ingress := .Values.ingress -}}
-{{- if $ingress.enabled }}
-{{- $backend := include "redleader.routeBackend" (dict "context" . "key" "ingress" "apiVersion" "networking.k8s.io/v1" "kind" "Ingress") | fromJson -}}
-{{- if not $ingress.hosts }}{{ fail "ingress.enabled needs ingress.hosts, such as [{host: app.example.com}]" }}{{ end }}
+{{/* Returns the Ingress, if it is enabled. */}}
+{{- define "redleader.ingress" -}}
+  {{- include "redleader.values" . -}}
+  {{- $ingress := .Values.ingress -}}
+  {{- if $ingress.enabled }}
+    {{- $backend := include "redleader.routeBackend"
+      (dict "context" . "key" "ingress" "apiVersion" "networking.k8s.io/v1" "kind" "Ingress") | fromJson -}}
+    {{- if not $ingress.hosts }}
+      {{- fail "ingress.enabled needs ingress.hosts, such as [{host: app.example.com}]" }}
+    {{- end }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata: {{- include "redleader.metadata" (dict "context" . "name" (include "redleader.fullname" .) "annotations" $ingress.annotations) | nindent 2 }}
+metadata:
+  {{- include "redleader.metadata"
+    (dict "context" . "name" (include "redleader.fullname" .) "annotations" $ingress.annotations) | nindent 2 }}
 spec:
   {{- with $ingress.className }}
   ingressClassName: {{ . | quote }}
@@ -103,30 +145,48 @@ spec:
               service: {name: {{ $backend.name | quote }}, port: {number: {{ int64 $backend.port }}}}
           {{- end }}
     {{- end }}
-{{- end }}
+  {{- end }}
 {{- end -}}
 
-{{- define "redleader.httpRoute" -}}{{- include "redleader.values" . -}}
-{{- $route := .Values.httpRoute -}}
-{{- if $route.enabled }}
-{{- $backend := include "redleader.routeBackend" (dict "context" . "key" "httpRoute" "apiVersion" "gateway.networking.k8s.io/v1" "kind" "HTTPRoute") | fromJson -}}
-{{- if not $route.parentRefs }}{{ fail "httpRoute.enabled needs httpRoute.parentRefs, such as [{name: my-gateway}]" }}{{ end }}
+{{/* Returns the HTTPRoute, if it is enabled. */}}
+{{- define "redleader.httpRoute" -}}
+  {{- include "redleader.values" . -}}
+  {{- $route := .Values.httpRoute -}}
+  {{- if $route.enabled }}
+    {{- $backend := include "redleader.routeBackend"
+      (dict "context" . "key" "httpRoute" "apiVersion" "gateway.networking.k8s.io/v1" "kind" "HTTPRoute") | fromJson -}}
+    {{- if not $route.parentRefs }}
+      {{- fail "httpRoute.enabled needs httpRoute.parentRefs, such as [{name: my-gateway}]" }}
+    {{- end }}
+
+    {{- $spec := dict "parentRefs" $route.parentRefs "rules" ($route.rules | default (list dict)) | deepCopy }}
+    {{- with $route.hostnames }}
+      {{- $_ := set $spec "hostnames" . }}
+    {{- end }}
+    {{- range $rule := $spec.rules }}
+      {{- if .backendRefs }}
+        {{- fail "httpRoute.rules cannot have backendRefs, which the chart sets: use httpRoute.backend" }}
+      {{- end }}
+
+      {{- /* The API server rejects a rule with both a redirect and a backend. */}}
+      {{- if not (contains `"RequestRedirect"` (toJson .filters)) }}
+        {{- $_ := set $rule "backendRefs" (list $backend) }}
+      {{- end }}
+
+      {{- $_ := set $rule "matches" (.matches | default (list dict)) }}
+      {{- range .matches }}
+        {{- $_ := set . "path" (.path | default dict) }}
+      {{- end }}
+    {{- end }}
+    {{- include "redleader.addFieldDefaults" (list $spec (include "redleader.httpRouteDefaults" . | fromYaml)) }}
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
-metadata: {{- include "redleader.metadata" (dict "context" . "name" (include "redleader.fullname" .) "annotations" $route.annotations) | nindent 2 }}
+metadata:
+  {{- include "redleader.metadata"
+    (dict "context" . "name" (include "redleader.fullname" .) "annotations" $route.annotations) | nindent 2 }}
 spec:
-  {{- $spec := dict "parentRefs" $route.parentRefs "rules" ($route.rules | default (list dict)) | deepCopy }}
-  {{- with $route.hostnames }}{{ $_ := set $spec "hostnames" . }}{{ end }}
-  {{- range $rule := $spec.rules }}
-  {{- if .backendRefs }}{{ fail "httpRoute.rules cannot have backendRefs, which the chart sets: use httpRoute.backend" }}{{ end }}
-  {{- /* The API server rejects a rule with both a redirect and a backend. */}}
-  {{- if not (contains `"RequestRedirect"` (toJson .filters)) }}{{ $_ := set $rule "backendRefs" (list $backend) }}{{ end }}
-  {{- $_ := set $rule "matches" (.matches | default (list dict)) }}
-  {{- range .matches }}{{ $_ := set . "path" (.path | default dict) }}{{ end }}
-  {{- end }}
-  {{- include "redleader.addFieldDefaults" (list $spec (include "redleader.httpRouteDefaults" . | fromYaml)) }}
   {{- toYaml $spec | nindent 2 }}
-{{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/*
@@ -154,17 +214,20 @@ Sets missing fields in place, in a map or in each item of a list, and renders no
 values such as `group: ""`, and creates no section. (list VALUE DEFAULTS)
 */}}
 {{- define "redleader.addFieldDefaults" -}}
-{{- $value := index . 0 -}}
-{{- $defaults := index . 1 -}}
-{{- if kindIs "slice" $value -}}
-{{- range $value }}{{ include "redleader.addFieldDefaults" (list . $defaults) }}{{ end -}}
-{{- else if kindIs "map" $value -}}
-{{- range $key, $default := $defaults -}}
-{{- if kindIs "map" $default -}}
-{{- include "redleader.addFieldDefaults" (list (get $value $key) $default) -}}
-{{- else if kindIs "invalid" (index $value $key) -}}
-{{- $_ := set $value $key $default -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}
+  {{- $value := index . 0 -}}
+  {{- $defaults := index . 1 -}}
+
+  {{- if kindIs "slice" $value -}}
+    {{- range $value -}}
+      {{- include "redleader.addFieldDefaults" (list . $defaults) -}}
+    {{- end -}}
+  {{- else if kindIs "map" $value -}}
+    {{- range $key, $default := $defaults -}}
+      {{- if kindIs "map" $default -}}
+        {{- include "redleader.addFieldDefaults" (list (get $value $key) $default) -}}
+      {{- else if kindIs "invalid" (index $value $key) -}}
+        {{- $_ := set $value $key $default -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
 {{- end -}}

@@ -27,7 +27,7 @@ which lists the values whose results it can neither get that way nor read from i
 {{- end -}}
 
 {{/*
-Returns a probe as JSON with the pod's IP and a port number, or nothing if the sidecar cannot run it as the kubelet does.
+Returns a probe as JSON with the pod's IP and a port number, or nothing if the sidecar cannot run it like the kubelet.
 (dict "context" CONTEXT "probe" PROBE)
 */}}
 {{- define "redleader.sidecarProbe" -}}
@@ -65,7 +65,7 @@ Returns the handler of such a probe as JSON, which is empty if the sidecar canno
   {{- /* A probe of redleader's own port says nothing about the app. */ -}}
   {{- $isSupported := and (regexMatch `^[1-9]\d{0,4}$` $port) (ne $port (include "redleader.port" .context)) -}}
 
-  {{- /* The JSON of each further field. `host` is not among them, because the kubelet resolves it outside the pod. */ -}}
+  {{- /* The JSON of each further field. `host` is omitted, because the kubelet resolves it outside the pod. */ -}}
   {{- $forms := dict -}}
   {{- if eq .kind "httpGet" -}}
     {{- $line := `"([^"\\\p{Cc}]|\\["\\])*"` -}}
@@ -88,7 +88,8 @@ Returns the handler of such a probe as JSON, which is empty if the sidecar canno
 {{- define "redleader.sidecarProbeNote" -}}
   {{- $probes := include "redleader.sidecarProbes" . | fromJson -}}
   {{- if and $probes.unsupported (not .Values.appReady.check) -}}
-    {{- $counts := ternary "only the app's port counts" "only the port and the other probe count" (empty $probes.checks) -}}
+    {{- $counts := ternary
+      "only the app's port counts" "only the port and the other probe count" (empty $probes.checks) -}}
 The sidecar cannot run {{ join " or " $probes.unsupported }}, so {{ $counts }}, and an unready app can keep the lock.
 Set publish.label or appReady.check, or see docs/guides/app-failures.md#app-detection for the probes that it can run.
   {{- end -}}

@@ -1,0 +1,96 @@
+{{/* The replicas' service account and RBAC permissions. */}}
+
+{{/* Returns the minimal RBAC rules for the enabled publishers. */}}
+{{- define "redleader.rules" -}}
+  {{- $label := include "redleader.publishesLabel" . -}}
+  {{- $condition := include "redleader.publishesCondition" . -}}
+
+  {{- $verbs := list -}}
+  {{- if or $label $condition .Values.publish.lease -}}
+    {{- $verbs = append $verbs "get" -}}
+  {{- end -}}
+  {{- if or $label $condition .Values.publish.deletionCost -}}
+    {{- $verbs = append $verbs "watch" -}}
+  {{- end -}}
+  {{- if or $label .Values.publish.deletionCost -}}
+    {{- $verbs = append $verbs "patch" -}}
+  {{- end -}}
+
+  {{- if $verbs }}
+- apiGroups: [""]
+  resources: [pods]
+  verbs: {{ toJson $verbs }}
+  {{- end }}
+  {{- if $condition }}
+- apiGroups: [""]
+  resources: [pods/status]
+  verbs: [patch]
+  {{- end }}
+  {{- with .Values.publish.lease }}
+    {{- include "redleader.leaseRules" (list . "get" "patch") }}
+# Needed to find the pod's Deployment, which owns the Lease so that both are deleted together.
+- apiGroups: [apps]
+  resources: [replicasets]
+  verbs: [get]
+  {{- end }}
+  {{- if .Values.publish.events }}
+- apiGroups: [events.k8s.io]
+  resources: [events]
+  verbs: [create]
+  {{- end }}
+{{- end -}}
+
+{{/*
+Returns the ServiceAccount, Role and RoleBinding. The last two are omitted if no permissions are needed. The optional
+context key RedleaderMark adds the rule of `redleader.mark` to the Role.
+*/}}
+{{- define "redleader.access" -}}
+  {{- include "redleader.values" . -}}
+  {{- if .Values.serviceAccount.create }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "redleader.metadata" (dict
+    "context" .
+    "name" (include "redleader.serviceAccountName" .)
+    "labels" .Values.serviceAccount.labels
+    "annotations" .Values.serviceAccount.annotations) | nindent 2 }}
+# Only the container that calls the API server mounts a token.
+automountServiceAccountToken: false
+---
+  {{- end }}
+
+  {{- $rules := print (include "redleader.rules" .) (.RedleaderMark | default "") -}}
+  {{- with include "redleader.lease" . -}}
+    {{- $rules = print $rules (include "redleader.leaseRules" (list . "get" "watch" "update")) -}}
+  {{- end -}}
+  {{- with .Values.rbac.rules -}}
+    {{- $rules = printf "%s\n%s" $rules (toYaml .) -}}
+  {{- end -}}
+
+  {{- if and .Values.rbac.create (trim $rules) }}
+    {{- $name := include "redleader.fullname" . -}}
+    {{- $metadata := include "redleader.metadata" (dict "context" . "name" $name) -}}
+    {{- $account := include "redleader.serviceAccountName" . -}}
+    {{- include "redleader.role"
+      (dict "context" . "name" $name "metadata" $metadata "account" $account "rules" $rules) }}
+  {{- end }}
+{{- end -}}
+
+{{/*
+Returns a Role and its RoleBinding.
+(dict "context" CONTEXT "metadata" YAML "name" NAME "account" ACCOUNT "rules" YAML)
+*/}}
+{{- define "redleader.role" }}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- .metadata | nindent 2 }}
+rules: {{- .rules | trim | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- .metadata | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .name | quote }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ .account | quote }}, namespace: {{ .context.Release.Namespace | quote }}}
+{{- end -}}
