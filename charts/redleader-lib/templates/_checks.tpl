@@ -46,8 +46,8 @@
   {{- end -}}
   {{- if and (include "redleader.ownNodes" .) (or .Values.redis.username .Values.redis.tls.enabled) -}}
     {{- fail (print
-      "redis.username and redis.tls.enabled are for nodes of yours, and redis.addresses is empty: "
-      "the chart's own nodes have one user and no TLS") -}}
+      "redis.username and redis.tls.enabled are for external Redis nodes, and redis.addresses is empty: "
+      "the bundled Redis nodes have one user and no TLS") -}}
   {{- end -}}
 
   {{- $isTls := contains "rediss://" (include "redleader.urls" . | lower) -}}

@@ -88,7 +88,7 @@ Compares the new settings with those of the running workload, and with pods that
     {{- if and $fault $isOutdated -}}
       {{- $reason := splitList "\n" $fault | first -}}
       {{- $message :=
-        "%s: a rollout is not over, and some pods may have what was before it; wait until the last old pod is gone" -}}
+        "%s: a rollout is not over, and some pods may still have the previous settings; wait until they are gone" -}}
       {{- fail (printf $message $reason) -}}
     {{- end -}}
   {{- end -}}

@@ -449,7 +449,8 @@ impl Leadership {
             return format!("{state}: {}", reason.as_str());
         }
 
-        let unhealthy = if is_unhealthy { " though the app is not healthy, since nobody else did" } else { "" };
+        let unhealthy =
+            if is_unhealthy { " though the app is not healthy, because no other replica took the lock" } else { "" };
         format!("{state}: leading with token {}{unhealthy}", belief.token)
     }
 

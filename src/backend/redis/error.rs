@@ -359,7 +359,7 @@ mod tests {
         ("invalid request", Kind::Protocol),
         ("ERR Protocol error: expected '$', got 'x'", Kind::Protocol),
         ("REDLEADER BADSTATE field token of {job}:redleader is no number below 2^53", Kind::BadState),
-        ("REDLEADER NORUN no run_id to be had", Kind::NoRunId),
+        ("REDLEADER NORUN the server reports no run_id", Kind::NoRunId),
         ("ERR DB index is out of range", Kind::Database),
         ("ERR Error compiling script (new function): user_script:1: OOM", Kind::Unknown),
         ("SOMETHING new", Kind::Unknown),

@@ -257,7 +257,7 @@ impl Call<'_> {
         let keys = self.scripts.keys();
         cmd.arg(name).arg(script).arg(keys.len()).arg(keys);
 
-        // Each script lists the order of its arguments in its first comment.
+        // Each operation's Lua file lists the order of its arguments in its first comment.
         match self.what {
             Operation::Check { quarantine } | Operation::Observe { quarantine } => {
                 cmd.arg(quarantine_ms(*quarantine)).arg(self.run_id);

@@ -131,7 +131,7 @@ fn invalid_values_are_rejected(cluster: &Cluster) {
         (&["renewEvery=100ms", APP], "less than nodeTimeout"),
         (&["ttl=50ms", APP], "from 100ms to 24h"),
         (&["clockMargin=60%", APP], "up to 50%"),
-        (&["redis.tls.enabled=true", APP], "the chart's own nodes have one user and no TLS"),
+        (&["redis.tls.enabled=true", APP], "the bundled Redis nodes have one user and no TLS"),
         (&["redis.tls.clientCertificate=true", "redis.addresses={rediss://a}"], "needs redis.tls.existingSecret"),
         (&[WRAP, "app.lifecycle.preStop.sleep.seconds=1"], "app.lifecycle cannot be used with wrap.enabled"),
         (&["appReady.check=exec:true", APP], "use http://127.0.0.1:PORT/PATH"),

@@ -23,7 +23,7 @@ if TOLD == '' or TOLD == '?' then
   if not replication then text = redis.pcall('INFO', 'server') end
 
   local at = type(text) == 'string' and text:find('run_id:', 1, true)
-  if not at then return redis.error_reply('REDLEADER NORUN no run_id to be had') end
+  if not at then return redis.error_reply('REDLEADER NORUN the server reports no run_id') end
   run = text:sub(at + #'run_id:', text:find('\r', at, true) - 1)
 
   -- The start time of this script. Servers before 6.2 do not report it here.
