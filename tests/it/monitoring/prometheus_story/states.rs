@@ -53,6 +53,7 @@ fn samples(lock: &str, replicas: &[Replica], at: u64, text: &mut String) {
         add("is_leader", &of_lock, matches!(role, Role::Leads | Role::LeadsUnready).into());
         // An unready standby must not change the state of the lock.
         add("unready", &of_lock, (!matches!(role, Role::Leads)).into());
+        add("node_timeout_seconds", &of_lock, 3);
         // One extend fails a minute before the end.
         let failed = u64::from(index == 0 && at > END - 60);
         for (metric, value) in [("attempts_total", 1), ("duration_seconds_count", 1), ("duration_seconds_sum", 6)] {
@@ -144,6 +145,8 @@ fn each_state_has_its_text_and_colour_on_both_backends() {
         assert_eq!(unhealthy, Some((backend.ends_with("(orange)") || backend.ends_with("(red)")).into()), "{lock}");
         if !matches!(replicas[0].0, Role::Gone) {
             assert_eq!(last_value(panel(&overview, "Extend latency"), "failed", END), Some(1.0), "{lock}");
+            let is_shown = |legend| last_value(panel(&overview, "Extend latency"), legend, END).is_some();
+            assert!(is_shown("average above timeout") && !is_shown("average"), "{lock}");
             let failed = last_value(panel(&overview, "Extend latency history"), "failed extends", END - 30);
             assert!(failed.is_some_and(|seconds| (seconds - 6.0).abs() < 0.001), "{lock}: {failed:?}");
         }
