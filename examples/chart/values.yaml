@@ -34,7 +34,5 @@ redleader:
   redis:
     addresses: [redis-redleader-node-0, redis-redleader-node-1, redis-redleader-node-2]
     existingSecret: redis-redleader-nodes
-  # In mode `readiness`, these let an unreachable leader hand over, and keep the old leader during a broken rollout.
-  publish:
-    label: true
+  # In mode `readiness`, this keeps the old leader during a broken rollout.
   rolloutHandover: true

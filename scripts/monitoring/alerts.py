@@ -82,18 +82,22 @@ def unready_leader_pod() -> str:
 
 def lock_without_ready_leader() -> str:
     """Returns the locks whose leaders are all unready, unless `unready_leader_pod` reports the whole outage."""
-    # The second part bridges a crash loop's back-off, in which no replica campaigns.
+    # The second part bridges a crash loop's back-off, in which no replica campaigns. A wrapper's standby is never
+    # unready, so only its step-downs show that.
+    keeps_failing = f"{per_lock(UNREADY, 'min')} == 1 or {app_failures('5m')} > 0"
     outage = (f"max_over_time({LEADER_READY}[1m]) == 0\n"
-              f"  or last_over_time({LEADER_READY}[10m]) == 0 and on ({LOCK}) {per_lock(UNREADY, 'min')} == 1")
+              f"  or last_over_time({LEADER_READY}[10m]) == 0 and on ({LOCK}) ({keeps_failing})")
 
     new_pods = f"max_over_time({READY}[15m]) == 0 unless {READY} offset 15m"
     new_apps = (f"min by ({REPLICA}) (min_over_time({UNREADY}[15m])) == 1\n"
                 f"    unless on ({REPLICA}) {UNREADY} offset 15m")
     established = f"redleader_is_leader\n  unless on ({PER_POD}) ({new_pods})\n  unless on ({REPLICA}) ({new_apps})"
+    # Replacing the pods during an outage must not resolve its alert.
+    has_fired = 'max_over_time(ALERTS{alertname="RedleaderLeaderNotReady", alertstate="firing"}[5m])'
 
     began = per_lock(BEGAN, "max")
     has_not_moved = f"{began} < time() - 900\n  or {began} <= on ({LOCK}) max_over_time({LEADER_READY}[15m])"
-    return (f"{per_lock(outage)}\nand on ({LOCK}) ({established})\n"
+    return (f"{per_lock(outage)}\nand on ({LOCK}) ({established}\n  or {has_fired})\n"
             f"unless on ({LOCK}) ({unready_leader_pod()}\nand on ({LOCK}) ({has_not_moved}))")
 
 

@@ -404,11 +404,20 @@ groups:
           and on (cluster, namespace, pod) namespace_pod:redleader_ready:max == 0
           and on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 1 or namespace_pod:redleader_ready:max offset 15m)
           or group by (cluster, namespace, lock) (max_over_time(namespace_lock:redleader_leader_ready:timestamp[1m]) == 0
-            or last_over_time(namespace_lock:redleader_leader_ready:timestamp[10m]) == 0 and on (cluster, namespace, lock) min by (cluster, namespace, lock) (redleader_unready) == 1)
+            or last_over_time(namespace_lock:redleader_leader_ready:timestamp[10m]) == 0 and on (cluster, namespace, lock) (min by (cluster, namespace, lock) (redleader_unready) == 1 or sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
+            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_automatic_handovers_total{cause="app-unready"}
+            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
+          )))[5m:15s]) and max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
+            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_automatic_handovers_total{cause="app-unready"}
+            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
+          ))) > 0))
           and on (cluster, namespace, lock) (redleader_is_leader
             unless on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 0 unless namespace_pod:redleader_ready:max offset 15m)
             unless on (cluster, namespace, pod, instance) (min by (cluster, namespace, pod, instance) (min_over_time(redleader_unready[15m])) == 1
-              unless on (cluster, namespace, pod, instance) redleader_unready offset 15m))
+              unless on (cluster, namespace, pod, instance) redleader_unready offset 15m)
+            or max_over_time(ALERTS{alertname="RedleaderLeaderNotReady", alertstate="firing"}[5m]))
           unless on (cluster, namespace, lock) (count by (cluster, namespace, lock, pod) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
             and redleader_is_leader == 1))
           and on (cluster, namespace, pod) namespace_pod:redleader_ready:max == 0

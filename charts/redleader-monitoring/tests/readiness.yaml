@@ -114,6 +114,32 @@ tests:
         eval_time: 14m
         exp_samples: [{labels: '{alertname="RedleaderLeaderNotReady"}', value: 20}]
 
+  - name: "RedleaderLeaderNotReady fires: a wrapper's crash loop, whose standby is never unready"
+    interval: 1m
+    input_series:
+      - {series: 'redleader_is_leader{namespace="prod", lock="job", pod="a"}', values: "1x5 0 0 1 0 0 1 0 0 1"}
+      - {series: 'redleader_leader_since_timestamp_seconds{namespace="prod", lock="job", pod="a"}', values: "0x5 stale _ 480 stale _ 660 stale _ 840"}
+      - {series: 'redleader_unready{namespace="prod", lock="job", pod="a"}', values: "0x4 1 0 0 1 0 0 1 0 0 1"}
+      - {series: 'redleader_stepdowns_total{namespace="prod", lock="job", pod="a", reason="app-unhealthy"}', values: "0x5 1+1x8"}
+    promql_expr_test:
+      - expr: sum(count_over_time(ALERTS{alertstate="firing", alertname="RedleaderLeaderNotReady"}[299s]))
+        eval_time: 14m
+        exp_samples: [{labels: '{}', value: 20}]
+
+  - name: "RedleaderLeaderNotReady fires: new pods replace the failing ones, and fail too"
+    interval: 1m
+    input_series:
+      - {series: 'redleader_is_leader{namespace="prod", lock="job", pod="a"}', values: "1x9 stale"}
+      - {series: 'redleader_leader_since_timestamp_seconds{namespace="prod", lock="job", pod="a"}', values: "0x9 stale"}
+      - {series: 'redleader_unready{namespace="prod", lock="job", pod="a"}', values: "0x4 1x4 stale"}
+      - {series: 'redleader_is_leader{namespace="prod", lock="job", pod="b"}', values: "_x10 1x10"}
+      - {series: 'redleader_leader_since_timestamp_seconds{namespace="prod", lock="job", pod="b"}', values: "_x10 600x10"}
+      - {series: 'redleader_unready{namespace="prod", lock="job", pod="b"}', values: "_x10 1x10"}
+    promql_expr_test:
+      - expr: sum(count_over_time(ALERTS{alertstate="firing", alertname="RedleaderLeaderNotReady"}[299s]))
+        eval_time: 14m
+        exp_samples: [{labels: '{}', value: 20}]
+
   - name: "RedleaderLeaderNotReady is silent: all pods are replaced, and the new image is pulled for ten minutes"
     interval: 1m
     input_series:

@@ -12,7 +12,8 @@ The library cannot read your templates, so this tells it about your names, your 
   {{- $_ := set $app "ports" (list (dict "name" "http" "port" .Values.service.port "proxy" "http")) -}}
   {{- $_ := set $values "app" $app -}}
 
-  {{- /* With the Service's selector, a leader that gets no traffic hands over. */ -}}
+  {{- /* With the Service's selector, a leader that gets no traffic hands over. The label lets it read its pod. */ -}}
+  {{- $_ := set $values "publish" (merge (dict "label" true) ($values.publish | default dict)) -}}
   {{- $labels := include "my-app.selectorLabels" . | fromYaml -}}
   {{- $selector := list -}}
   {{- range $key, $value := $labels -}}
