@@ -23,8 +23,8 @@ NO_EXTENDS = "No extends reported"
 # These share a panel with the states of the lock, so their codes differ from those.
 LEADS = State(11, "Leader", HEALTHY)
 LEADS_UNREADY = State(LEADS.code + 1, "Not ready", FAILURE)
-NODE_STATES = (State(0, "Available", HEALTHY), State(1, "Unavailable to some replicas", NEUTRAL),
-               State(2, "In quarantine", WARNING), State(3, "Unavailable", FAILURE))
+NODE_STATES = (State(0, "Available", HEALTHY), State(1, "In quarantine", WARNING),
+               State(2, "Unavailable to some replicas", NEUTRAL), State(3, "Unavailable", FAILURE))
 
 
 def events(labels: str, counter: str, *matchers: str) -> str:
@@ -167,8 +167,8 @@ def node_state() -> str:
     def reported(operator: str, gauge: str) -> str:
         return f"{operator} by (node) ({PODS.replica(gauge)} and on ({TARGET}) {PODS.lock('is_leader')})"
 
-    return (f"3 * (1 - {reported('max', 'node_up')}) > 0 or 2 * {reported('max', 'node_quarantined')} > 0"
-            f" or 1 - {reported('min', 'node_up')}")
+    return (f"3 * (1 - {reported('max', 'node_up')}) > 0 or 2 * (1 - {reported('min', 'node_up')}) > 0"
+            f" or {reported('max', 'node_quarantined')}")
 
 
 def history() -> list[Visual]:
