@@ -11,7 +11,8 @@ use crate::case::{Case, Stage};
 
 pub const CASES: &[Case] = &[
     Case::new("gated-rollouts", rollouts::one_handover, "a rollout takes one handover, which is as short as a resign"),
-    Case::new("gated-bad-images", rollouts::bad_images, "a rollout of a broken app and its rollback fail no request"),
+    Case::new("gated-bad-images", rollouts::bad_images, "a rollout of a broken app and its rollback fail no request")
+        .soak_only(),
     Case::new("gated-guide", guide::manifest, "the sidecar guide's manifest has one Ready pod, also in a rollout"),
     Case::new("gated-disturbed", disturbed::all, "a rollout finishes despite restarts, a rollback or a warm-up")
         .soak_only(),

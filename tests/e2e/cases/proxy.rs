@@ -98,7 +98,7 @@ pub const CASES: &[Case] = &[
     )
     .in_stage(Stage::Reboot)
     .soak_only(),
-    Case::new("proxy-wrap", handovers::wrapped, "no request to a wrapped server fails or overlaps in a handover"),
+    Case::new("proxy-wrap", handovers::wrapped, "no request to a wrapped server fails or overlaps in a handover").soak_only(),
     Case::new(
         "proxy-exit-on-failure",
         crash::in_mode_label,
