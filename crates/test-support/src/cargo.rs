@@ -9,6 +9,7 @@ pub fn cargo() -> Command {
     let set_by_cargo = names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"));
     let mut command = Command::new("env");
     command.args(set_by_cargo.map(|name| format!("--unset={name}"))).arg(env!("CARGO"));
+    command.env_remove("OUT_DIR");
     // `make test` sets it to time the tests, and build scripts watch it too.
     command.env_remove("RUSTC_BOOTSTRAP");
     command
