@@ -14,11 +14,11 @@ use prometheus::{Error, Registry, TextEncoder};
 use crate::clock::{self, Moment};
 use crate::driver::observer::Observer;
 use counts::Counts;
-use gauges::Gauges;
+use gauges::{Gauges, one_if};
+use label_values::{NO_LABELS, Transition};
 use lag::Lag;
 use publishing::{Code, Target};
 use redleader_core::event::Event;
-use redleader_core::labels;
 use redleader_core::leadership::Leadership;
 use redleader_core::name::Replica;
 use redleader_core::reply::{Kind, NodeIndex, Op};
@@ -26,6 +26,7 @@ use redleader_core::reply::{Kind, NodeIndex, Op};
 mod counts;
 mod definition;
 mod gauges;
+mod label_values;
 mod lag;
 #[cfg(feature = "program")]
 pub mod proxy;
@@ -33,6 +34,7 @@ pub mod publishing;
 mod series;
 
 pub use definition::{DEFINITIONS, Definition};
+pub use label_values::HandoverCause;
 
 /// The media type of `/metrics`.
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -139,7 +141,8 @@ impl Metrics {
     pub fn render(&self, leadership: &Leadership, now: Moment, last_tick: Moment) -> String {
         let mut gauges = Gauges::default();
         gauges.set(definition::BUILD_INFO, &[env!("CARGO_PKG_VERSION")], 1.0);
-        gauges.set_lock(&self.inner, leadership, now);
+        let has_rival = self.inner.has_rival.load(Ordering::Relaxed);
+        gauges.set_lock(&self.inner.lock, &self.inner.identity, has_rival, leadership, now);
         for node in &leadership.nodes {
             gauges.set_node(node, now);
         }
@@ -228,8 +231,6 @@ impl Observer for Metrics {
     }
 }
 
-const NO_LABELS: &[&str] = &[];
-
 /// The metrics of one publisher.
 #[derive(Clone, Debug)]
 pub struct PublisherMetrics {
@@ -253,31 +254,6 @@ impl PublisherMetrics {
     pub fn failed(&self, code: Code) {
         self.metrics.inner.counts.publish_errors.with_label_values(&[self.target.as_str(), code.as_str()]).inc();
     }
-}
-
-labels! {
-    /// The events that `transitions_total` counts.
-    enum Transition {
-        Elected = "elected",
-        SteppedDown = "stepped-down",
-        HolderChanged = "holder-changed",
-    }
-}
-
-labels! {
-    /// The cause of an automatic handover, in the metrics and the log.
-    pub enum HandoverCause {
-        /// The leader's app is missing or fails its probe.
-        AppUnready = "app-unready",
-        /// The leader's pod is not in the Service.
-        Unreachable = "unreachable",
-        /// A rollout waits for a standby of another revision to lead.
-        Rollout = "rollout",
-    }
-}
-
-fn one_if(yes: bool) -> f64 {
-    f64::from(u8::from(yes))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use prometheus::{Error, GaugeVec, HistogramVec, IntCounterVec, Registry};
 
 use super::definition::{self, counter, gauge, histogram};
-use super::{HandoverCause, NO_LABELS, Transition};
+use super::label_values::{HandoverCause, NO_LABELS, Transition};
 use redleader_core::event::{AcquireOutcome, ExtendOutcome, FormerOutcome, ReleaseOutcome, StepDown};
 use redleader_core::reply::{Kind, Op};
 

@@ -1,11 +1,8 @@
 //! The gauges that each scrape computes from a leadership snapshot and the current time.
 
-use std::sync::atomic::Ordering;
-
 use prometheus::{GaugeVec, Registry};
 
 use super::definition::{self, Definition, gauge};
-use super::{Inner, one_if};
 use crate::clock::Moment;
 use crate::wall_clock;
 use redleader_core::leadership::{Leadership, NodeView, State};
@@ -33,9 +30,15 @@ impl Gauges {
         }
     }
 
-    /// Sets the gauges of the lock.
-    pub(super) fn set_lock(&mut self, inner: &Inner, leadership: &Leadership, now: Moment) {
-        let name = inner.lock.as_str();
+    /// Sets the gauges of the lock `name`, as the replica `identity` sees it.
+    pub(super) fn set_lock(
+        &mut self,
+        name: &str,
+        identity: &str,
+        has_rival: bool,
+        leadership: &Leadership,
+        now: Moment,
+    ) {
         let lock = &[name];
         let is_leading = leadership.is_leading(now);
         self.set(definition::IS_LEADER, lock, one_if(is_leading));
@@ -48,7 +51,7 @@ impl Gauges {
 
         // A token is below 2^53, so it is exact as an `f64`.
         if is_leading {
-            self.set(definition::HOLDER_INFO, &[name, inner.identity.as_str()], 1.0);
+            self.set(definition::HOLDER_INFO, &[name, identity], 1.0);
             if let Some(belief) = &leadership.belief {
                 self.set(definition::FENCING_TOKEN, lock, belief.token as f64);
                 self.set(definition::LEASE_EXPIRY, lock, wall_clock::seconds_of(belief.deadline, now));
@@ -66,7 +69,7 @@ impl Gauges {
         self.set(definition::APP_HEALTHY, lock, leadership.app_healthy.map(one_if));
         self.set(definition::QUORUM_REQUIRED, lock, leadership.quorum as f64);
         self.set(definition::QUORUM_REACHABLE, lock, leadership.reachable() as f64);
-        let lists_differ = leadership.list_mismatch || inner.has_rival.load(Ordering::Relaxed);
+        let lists_differ = leadership.list_mismatch || has_rival;
         self.set(definition::LIST_MISMATCH, lock, one_if(lists_differ));
         self.set(definition::QUARANTINE, lock, leadership.quarantine.as_secs_f64());
     }
@@ -83,4 +86,8 @@ impl Gauges {
         let rate = node.clock_rate_ppm.map(|ppm| 1.0 + ppm as f64 / 1e6);
         self.set(definition::NODE_CLOCK_RATE, name, rate);
     }
+}
+
+pub(super) fn one_if(yes: bool) -> f64 {
+    f64::from(u8::from(yes))
 }
