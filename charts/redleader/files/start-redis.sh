@@ -3,6 +3,7 @@
 # because other processes can read those. The pod sets PASSWORD, and the chart puts these three before this text.
 : "${server:?}" "${secret:?}" "${repairs_data:?}"
 
+client=${server%-server}-cli
 secret_file=/etc/redleader-password/password
 manifest=/data/appendonlydir/appendonly.aof.manifest
 line_end='
@@ -35,19 +36,19 @@ read_secret() {
 
 # Makes the server accept exactly the starting password and these. The reply is not logged, as an error can quote them.
 accept_passwords() {
-    request="ACL SETUSER default resetpass >$PASSWORD"
+    request="ACL SETUSER default resetpass >$first_password"
     for accepted; do
         request="$request >$accepted"
     done
-    [ "$(printf '%s\n' "$request" | REDISCLI_AUTH=$PASSWORD "$client" -p 6379 2>&1)" = OK ]
+    [ "$(printf '%s\n' "$request" | REDISCLI_AUTH=$first_password "$client" -p 6379 2>&1)" = OK ]
 }
 
 # Adds each new password of the generated Secret, which changes whenever the chart is rendered without cluster access.
 # The last three stay valid, because each pod sees a change at another time. The parameters hold the last two.
 follow_secret() {
-    handled=$PASSWORD
+    handled=$first_password
     has_warned=false
-    while sleep 2 && kill -0 $$; do
+    while sleep 2 && kill -0 "$server_pid"; do
         if ! read_secret || [ "$content" = "$handled" ]; then
             continue
         fi
@@ -80,8 +81,16 @@ repair_data() {
     [ ! -e "$manifest" ] || [ -s "$manifest" ]
 }
 
-parse_password "$PASSWORD" || exit 64
-PASSWORD=$password
+# The follower is a second run of this script, because /proc would show PASSWORD for as long as a subshell lives.
+if [ "${1-}" = follow ]; then
+    read -r server_pid first_password
+    follow_secret
+    exit
+fi
+
+parse_password "${PASSWORD-}" || exit 64
+first_password=$password
+unset PASSWORD
 
 # An emptyDir outlives a reboot, and the server does not start with a file that a power cut has damaged. The file has
 # the largest fencing token, so it is discarded only if it cannot be repaired.
@@ -91,10 +100,11 @@ if $repairs_data && ! repair_data; then
 fi
 
 # Only the generated Secret is mounted.
-client=${server%-server}-cli
 if [ -e "$secret_file" ]; then
     if command -v "$client" >/dev/null && command -v sleep >/dev/null; then
-        follow_secret &
+        exec sh "$0" follow <<END &
+$$ $first_password
+END
     else
         echo "the image lacks $client or sleep: restart this pod after each change of the Secret $secret" >&2
     fi
@@ -111,5 +121,5 @@ save ""
 maxmemory-policy noeviction
 maxclients 4096
 tcp-keepalive 30
-requirepass $PASSWORD
+requirepass $first_password
 END

@@ -7,7 +7,7 @@ use std::process::Command;
 use test_support::{Port, Process, SOON, TempDir, wait_until};
 
 const SCRIPT: &str = include_str!("../../../charts/redleader/files/start-redis.sh");
-const PROGRAMS: [&str; 5] = ["redis-server", "redis-cli", "redis-check-aof", "sleep", "rm"];
+const PROGRAMS: [&str; 6] = ["redis-server", "redis-cli", "redis-check-aof", "sh", "sleep", "rm"];
 
 struct Node {
     process: Process,
