@@ -81,7 +81,7 @@ repair_data() {
     [ ! -e "$manifest" ] || [ -s "$manifest" ]
 }
 
-# The follower is a second run of this script, because /proc would show PASSWORD for as long as a subshell lives.
+# A second run of this script watches the Secret, because /proc would show PASSWORD for as long as a subshell lives.
 if [ "${1-}" = follow ]; then
     read -r server_pid first_password
     follow_secret
