@@ -1,7 +1,7 @@
 {{- $metadata := include "redleader-injector.kept" (list . "redleader-injected") -}}
 {{- $selector := "matchExpressions: [{key: redleader.dev/inject, operator: Exists}]" -}}
 
-# Rejects labelled pods without the sidecar, which would run alongside the leader. This policy is kept after an uninstall.
+# Rejects labelled pods without the sidecar, which would run alongside the leader. An uninstall keeps this policy.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {{- $metadata | nindent 2 }}

@@ -40,40 +40,43 @@
   {{- end }}
 {{- end -}}
 
-{{/*
-Returns the ServiceAccount, Role and RoleBinding. The last two are omitted if no permissions are needed. The optional
-context key RedleaderMark adds the rule of `redleader.mark` to the Role.
-*/}}
+{{/* Returns the ServiceAccount, Role and RoleBinding. The last two are omitted if no permissions are needed. */}}
 {{- define "redleader.access" -}}
-  {{- include "redleader.values" . -}}
-  {{- if .Values.serviceAccount.create }}
+  {{- include "redleader.accessWith" (dict "context" . "extraRules" "") -}}
+{{- end -}}
+
+{{/* Returns the objects of `redleader.access`. Takes `context`, and `extraRules` as YAML to add to the Role. */}}
+{{- define "redleader.accessWith" -}}
+  {{- $context := .context -}}
+  {{- include "redleader.values" $context -}}
+  {{- if $context.Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "redleader.metadata" (dict
-    "context" .
-    "name" (include "redleader.serviceAccountName" .)
-    "labels" .Values.serviceAccount.labels
-    "annotations" .Values.serviceAccount.annotations) | nindent 2 }}
+    "context" $context
+    "name" (include "redleader.serviceAccountName" $context)
+    "labels" $context.Values.serviceAccount.labels
+    "annotations" $context.Values.serviceAccount.annotations) | nindent 2 }}
 # Only the container that calls the API server mounts a token.
 automountServiceAccountToken: false
 ---
   {{- end }}
 
-  {{- $rules := print (include "redleader.rules" .) (.RedleaderMark | default "") -}}
-  {{- with include "redleader.lease" . -}}
+  {{- $rules := print (include "redleader.rules" $context) .extraRules -}}
+  {{- with include "redleader.lease" $context -}}
     {{- $rules = print $rules (include "redleader.leaseRules" (list . "get" "watch" "update")) -}}
   {{- end -}}
-  {{- with .Values.rbac.rules -}}
+  {{- with $context.Values.rbac.rules -}}
     {{- $rules = printf "%s\n%s" $rules (toYaml .) -}}
   {{- end -}}
 
-  {{- if and .Values.rbac.create (trim $rules) }}
-    {{- $name := include "redleader.fullname" . -}}
-    {{- $metadata := include "redleader.metadata" (dict "context" . "name" $name) -}}
-    {{- $account := include "redleader.serviceAccountName" . -}}
+  {{- if and $context.Values.rbac.create (trim $rules) }}
+    {{- $name := include "redleader.fullname" $context -}}
+    {{- $metadata := include "redleader.metadata" (dict "context" $context "name" $name) -}}
+    {{- $account := include "redleader.serviceAccountName" $context -}}
     {{- include "redleader.role"
-      (dict "context" . "name" $name "metadata" $metadata "account" $account "rules" $rules) }}
+      (dict "context" $context "name" $name "metadata" $metadata "account" $account "rules" $rules) }}
   {{- end }}
 {{- end -}}
 

@@ -19,4 +19,4 @@
 ---
 {{- end }}
 
-{{- include "redleader.access" (set (omit . "RedleaderMark") "RedleaderMark" $mark) }}
+{{- include "redleader.accessWith" (dict "context" . "extraRules" $mark) }}

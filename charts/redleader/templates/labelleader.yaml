@@ -19,8 +19,8 @@
     "withoutRedis" true -}}
   {{- include "redleader.hookAccess" $hookPod }}
 ---
-# The Service is about to select the leader by a label that pods in other modes lack. This Job labels the current leader, so
-# that it receives requests until the rollout replaces it. If rendered without cluster access, it may have nothing to do.
+# The Service is about to select the leader by a label that pods in other modes lack. This Job labels the current leader,
+# so that it receives requests until the rollout replaces it. If rendered without cluster access, it may do nothing.
 {{ include "redleader.hookJob" $hookPod }}
       containers:
         - name: redleader
