@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::wait::{boot_ms, eventually, wait_until};
+use super::wait::{SOON, boot_ms, eventually, wait_until};
 
 /// One line of a child's output.
 #[derive(Clone, Debug)]
@@ -75,6 +75,15 @@ impl Process {
             let _ = kill_process(pid, signal);
         }
         drop(child);
+    }
+
+    /// Sends SIGSTOP, and waits until the process has stopped or ended. Its other threads keep running until the main
+    /// thread has taken the signal, which can be late on a busy host.
+    pub fn freeze(&self) {
+        self.signal(Signal::STOP);
+        wait_until(&format!("{} stops", self.name), SOON, || {
+            self.ended().is_some() || matches!(state(self.pid), Some('T' | 't'))
+        });
     }
 
     /// Sends SIGKILL and reaps the process. Returns a boot time by which it was certainly dead.
@@ -236,4 +245,12 @@ fn code(status: ExitStatus) -> i32 {
 /// Locks a mutex and ignores poisoning, which would hide the original panic message.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns the state of a process's main thread, as the letter in proc_pid_stat(5).
+pub(crate) fn state(pid: u32) -> Option<char> {
+    let stat = std::fs::read(format!("/proc/{pid}/stat")).ok()?;
+    let text = String::from_utf8_lossy(&stat);
+    let (_, after_name) = text.rsplit_once(") ")?;
+    after_name.chars().next()
 }

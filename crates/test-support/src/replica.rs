@@ -385,9 +385,9 @@ impl Replica {
         self.process.kill()
     }
 
-    /// Sends SIGSTOP.
+    /// Sends SIGSTOP, and waits until it has taken effect.
     pub fn stop(&self) {
-        self.process.signal(Signal::STOP);
+        self.process.freeze();
         *lock(&self.stopped_at) = Some(boot_ms());
     }
 

@@ -186,9 +186,7 @@ impl Background {
 
 /// Returns true if a process exists and is not a zombie.
 pub fn exists(pid: u32) -> bool {
-    let stat = std::fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
-    let text = String::from_utf8_lossy(&stat).into_owned();
-    text.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with(['Z', 'X']))
+    !matches!(super::process::state(pid), None | Some('Z' | 'X'))
 }
 
 /// Returns the ids and names of a process's direct children.
