@@ -101,8 +101,10 @@ fn every_exit_code_means_the_same() {
     };
     let low_fd_limit_code = |binary: &Path| {
         let mut command = Command::new("sh");
-        let script = "ulimit -n 6; exec \"$0\" run --lock job --redis redis://127.0.0.1:1 --listen 127.0.0.1:0";
-        command.args(["-c", script]).arg(binary);
+        let script = "ulimit -n 6; exec \"$0\" run --lock job --redis redis://127.0.0.1:1 --listen \"$1\"";
+        // With port 0, the control address would contain the PID, which can equal another replica's port.
+        let port = Port::claim();
+        command.args(["-c", script]).arg(binary).arg(port.address());
         run("redleader with a low open file limit", command, SOON).code
     };
     let start = |side: &str, binary: &Path, name: &str, child: &[&str]| {

@@ -8,7 +8,9 @@ use std::process::Command;
 
 use crate::contract::version_skew::last_release;
 use test_support::markdown::table;
-use test_support::{BRIEF, Replica, ReplicaOptions, Servers, binary, figure, redleader, redleader_at, run, wait_until};
+use test_support::{
+    BRIEF, Port, Replica, ReplicaOptions, Servers, binary, figure, redleader, redleader_at, run, wait_until,
+};
 
 pub fn help(binary: &Path, words: &[&str]) -> String {
     let output = redleader_at(binary, &[words, &["--help"]].concat(), &[]);
@@ -343,8 +345,9 @@ fn exit_codes_match_the_contract() {
     // reports an error or a dependency panics, and both end the process with that code.
     for (files, message) in [("6", "redleader: cannot set up"), ("10", "panicked")] {
         let mut command = Command::new("sh");
-        let script = "ulimit -n \"$1\"; exec \"$0\" run --lock job --redis redis://127.0.0.1:1 --listen 127.0.0.1:0";
-        command.args(["-c", script]).arg(binary()).arg(files);
+        let script = "ulimit -n \"$1\"; exec \"$0\" run --lock job --redis redis://127.0.0.1:1 --listen \"$2\"";
+        let port = Port::claim();
+        command.args(["-c", script]).arg(binary()).arg(files).arg(port.address());
         let broken = run("redleader with a low open file limit", command, BRIEF);
         assert_eq!(broken.code, 70, "{broken:?}");
         assert!(broken.stderr.contains(message), "{broken:?}");
