@@ -3,16 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use redleader_core::name::Owner;
 use serde_json::Value as Json;
 
-use crate::contract::interfaces::{commands, documented_codes, flags, sample};
+use crate::contract::interfaces::{commands, documented_codes, flags, run_with_file_limit, sample};
 use crate::contract::version_skew::last_release;
 use test_support::{
     Certificates, Checker, Data, Flavour, LogLine, Port, Released, Replica, ReplicaOptions, SOON, Server,
-    ServerOptions, Servers, TempDir, assert_safe, binary, eventually, figure, redleader_at, run, wait_until,
+    ServerOptions, Servers, TempDir, assert_safe, binary, eventually, figure, redleader_at, wait_until,
 };
 
 const PASSWORD: &str = "S3cr3t";
@@ -99,14 +98,6 @@ fn every_exit_code_means_the_same() {
         ];
         asked.iter().map(|words| redleader_at(binary, words, &[]).code).collect()
     };
-    let low_fd_limit_code = |binary: &Path| {
-        let mut command = Command::new("sh");
-        let script = "ulimit -n 6; exec \"$0\" run --lock job --redis redis://127.0.0.1:1 --listen \"$1\"";
-        // With port 0, the control address would contain the PID, which can equal another replica's port.
-        let port = Port::claim();
-        command.args(["-c", script]).arg(binary).arg(port.address());
-        run("redleader with a low open file limit", command, SOON).code
-    };
     let start = |side: &str, binary: &Path, name: &str, child: &[&str]| {
         let options = ReplicaOptions::new(&format!("{name}-{side}"), side, std::slice::from_ref(&url));
         // The leaders must keep their locks while the commands below load the host.
@@ -118,7 +109,7 @@ fn every_exit_code_means_the_same() {
         let terminated = start(side, binary, "terminated", &["sleep", "600"]);
         (exiting, terminated, start(side, binary, "losing", &["sleep", "600"]))
     });
-    let mut codes = both.each(|_, binary| [cli_codes(binary), vec![low_fd_limit_code(binary)]].concat());
+    let mut codes = both.each(|_, binary| [cli_codes(binary), vec![run_with_file_limit(binary, "6").code]].concat());
     for ((exiting, terminated, losing), codes) in replicas.iter().zip(&mut codes) {
         terminated.wait_elected(1, SOON);
         terminated.term();

@@ -9,8 +9,19 @@ use std::process::Command;
 use crate::contract::version_skew::last_release;
 use test_support::markdown::table;
 use test_support::{
-    BRIEF, Port, Replica, ReplicaOptions, Servers, binary, figure, redleader, redleader_at, run, wait_until,
+    BRIEF, Output, Port, Replica, ReplicaOptions, Servers, binary, figure, redleader, redleader_at, run, wait_until,
 };
+
+/// Runs a replica whose limit on open files is too low for it to start.
+pub fn run_with_file_limit(binary: &Path, files: &str) -> Output {
+    // With port 0, the control address would contain the PID, which can equal another replica's port.
+    let port = Port::claim();
+    let script = "ulimit -n \"$1\"; exec \"$0\" run --lock job --redis redis://127.0.0.1:1 --listen \"$2\"";
+
+    let mut command = Command::new("sh");
+    command.args(["-c", script]).arg(binary).arg(files).arg(port.address());
+    run("redleader with a low open file limit", command, BRIEF)
+}
 
 pub fn help(binary: &Path, words: &[&str]) -> String {
     let output = redleader_at(binary, &[words, &["--help"]].concat(), &[]);
@@ -344,11 +355,7 @@ fn exit_codes_match_the_contract() {
     // Other tests cover 0, 1 and 64. 70 means an internal failure. Without enough file descriptors, either a component
     // reports an error or a dependency panics, and both end the process with that code.
     for (files, message) in [("6", "redleader: cannot set up"), ("10", "panicked")] {
-        let mut command = Command::new("sh");
-        let script = "ulimit -n \"$1\"; exec \"$0\" run --lock job --redis redis://127.0.0.1:1 --listen \"$2\"";
-        let port = Port::claim();
-        command.args(["-c", script]).arg(binary()).arg(files).arg(port.address());
-        let broken = run("redleader with a low open file limit", command, BRIEF);
+        let broken = run_with_file_limit(&binary(), files);
         assert_eq!(broken.code, 70, "{broken:?}");
         assert!(broken.stderr.contains(message), "{broken:?}");
     }
