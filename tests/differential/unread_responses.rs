@@ -83,7 +83,7 @@ fn after_a_stall_the_app_gets_no_request_whose_client_has_given_up() {
             connection
         })
     };
-    app.signal(Signal::STOP);
+    app.freeze();
     let address = port.address().parse().unwrap();
     eventually("the backlog is full", SOON, || TcpStream::connect_timeout(&address, Duration::from_millis(200)).err());
 

@@ -60,7 +60,7 @@ fn no_call_fails_when_a_standby_that_forwards_it_stops() {
 fn no_call_fails_on_a_connection_that_a_stalled_app_has_not_answered() {
     let (_nodes, pods) = GRPC.pair();
     let leader = &pods[0];
-    leader.app().signal(Signal::STOP);
+    leader.app().freeze();
     let client = spawn(go(), "keep", &pods.each_ref().map(Pod::address));
     let served = || leader.sidecar.metric("proxy_requests_total", &[("outcome", "served")]);
     wait_until("the leader admits both channels", SOON, || served() >= 2.0);

@@ -52,9 +52,9 @@ impl Peer {
         self.0.kill()
     }
 
-    /// Sends SIGSTOP.
+    /// Sends SIGSTOP, and waits until it has taken effect.
     pub fn stop(&self) {
-        self.0.signal(Signal::STOP);
+        self.0.freeze();
     }
 
     /// Sends SIGCONT.

@@ -31,7 +31,7 @@ fn late_write_is_rejected(name: &str, writer: impl Fn(&str) -> Command, state: i
     // Stop `a` after it has decided to write, and before it writes.
     let count = printed_tokens(&a, "thinking").len();
     wait_until("a prepares another write", LONG, || printed_tokens(&a, "thinking").len() > count);
-    a.signal(Signal::STOP);
+    a.freeze();
     let (written, stopped) = (printed_tokens(&a, "written").len(), boot_ms());
     let old = *printed_tokens(&a, "thinking").last().unwrap();
     // If `b` started earlier, it could take over during a stall of the host, and `a` would never prepare that write.
@@ -40,7 +40,7 @@ fn late_write_is_rejected(name: &str, writer: impl Fn(&str) -> Command, state: i
     let new = printed_tokens(&b, "written")[0];
     assert_safe!(new > old, "token {new} came after {old}");
     // Stop `b`, so that any further change comes from `a`.
-    b.signal(Signal::STOP);
+    b.freeze();
     let before = state();
     a.signal(Signal::CONT);
     let rejected = eventually("a's late write is rejected", LONG, || {
