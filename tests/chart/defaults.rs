@@ -61,7 +61,7 @@ fn every_feature_reads_the_version_of_an_image_in_the_same_way() {
             let error = with_tag(&format!("v0.{}{suffix}", minor - 1)).unwrap_err();
             assert!(error.contains(&format!("needs redleader 0.{minor}.0")), "{suffix}: {error}");
         }
-        for tag in ["0.1.0", "0.20.0", &format!("0.{minor}.0")] {
+        for tag in ["0.1.0", "0.10.0", "0.20.0", &format!("0.{minor}.0")] {
             with_tag(tag).unwrap();
         }
     }
