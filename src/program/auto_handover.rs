@@ -19,7 +19,7 @@ use crate::metrics::Metrics;
 use crate::program::app_health::AppMonitor;
 use crate::program::kubernetes::ServiceView;
 use crate::random;
-use machine::{Event, Handover, Holder, Machine, Situation};
+use machine::{Handover, HandoverEvent, HandoverMachine, Holder, Situation};
 pub(crate) use machine::{Rules, Standbys};
 use redleader_core::name::Replica;
 use redleader_core::request::Request;
@@ -42,7 +42,7 @@ impl AutoHandover {
     /// Decides at each tick, until the election ends.
     pub(crate) async fn run(mut self, rules: Rules) {
         let is_listed = rules.standbys != Standbys::Unlisted;
-        let mut machine = Machine::new(rules);
+        let mut machine = HandoverMachine::new(rules);
         let mut has_warned = false;
         loop {
             self.next_tick().await;
@@ -59,8 +59,8 @@ impl AutoHandover {
 
             // This comes first, so that a replica that has become suspect campaigns last when it releases the lock.
             self.report(&mut machine).await;
-            let Some(Handover { to, cause }) = handover else { continue };
-            let cause = cause.label();
+            let Some(Handover { to, trigger }) = handover else { continue };
+            let cause = trigger.cause();
             self.metrics.auto_handover(cause);
             match &to {
                 Some(to) => info!(%to, cause = cause.as_str(), "handing over to a ready standby"),
@@ -104,7 +104,7 @@ impl AutoHandover {
     }
 
     /// Reads the pod of a leader that seems unreachable, if that is due.
-    async fn confirm_exclusion(&mut self, machine: &mut Machine) {
+    async fn confirm_exclusion(&mut self, machine: &mut HandoverMachine) {
         let Some(service) = &mut self.service else { return };
         if !machine.needs_confirmation() {
             return;
@@ -116,7 +116,7 @@ impl AutoHandover {
     }
 
     /// Passes the machine's findings to the log, the list of replicas and the election.
-    async fn report(&self, machine: &mut Machine) {
+    async fn report(&self, machine: &mut HandoverMachine) {
         machine.take_events().into_iter().for_each(log);
         if self.service.is_none() {
             return;
@@ -157,11 +157,13 @@ impl AutoHandover {
     }
 }
 
-fn log(event: Event) {
+fn log(event: HandoverEvent) {
     match event {
-        Event::Unreachable(fault) => warn!(reason = fault.cause, hint = fault.advice, "leader not in the Service"),
-        Event::Reachable => info!("leader in the Service"),
-        Event::Unconfirmed { reason } => warn!(reason, "cannot read the pod: keeping the lock"),
-        Event::RevisionSkipped { revision, reason } => warn!(revision, reason, "rollouts skip a revision"),
+        HandoverEvent::Unreachable(fault) => {
+            warn!(reason = fault.cause, hint = fault.advice, "leader not in the Service")
+        }
+        HandoverEvent::Reachable => info!("leader in the Service"),
+        HandoverEvent::Unconfirmed { reason } => warn!(reason, "cannot read the pod: keeping the lock"),
+        HandoverEvent::RevisionSkipped { revision, reason } => warn!(revision, reason, "rollouts skip a revision"),
     }
 }

@@ -50,7 +50,7 @@ pub(super) fn assess(inputs: Inputs<'_>) -> Assessment {
 }
 
 fn readiness(inputs: Inputs<'_>) -> AppReadiness {
-    if matches!(inputs.presence, Presence::Unready | Presence::ProbeFailed) {
+    if matches!(inputs.presence, Presence::KubeletProbeFailed | Presence::OwnProbeFailed) {
         return AppReadiness::ProbeFailed;
     }
 
@@ -79,9 +79,14 @@ const fn finding(inputs: Inputs<'_>) -> Finding {
         (_, Some(ProbeResult::Passed { kubelet_agrees: false })) => Finding::AwaitsKubelet,
         (Presence::Present, _) => Finding::Working,
         (Presence::Unknown, _) => Finding::Unknown,
-        (Presence::Absent | Presence::Incomplete | Presence::Closed | Presence::Unready | Presence::ProbeFailed, _) => {
-            Finding::Failing
-        }
+        (
+            Presence::Absent
+            | Presence::Incomplete
+            | Presence::Closed
+            | Presence::KubeletProbeFailed
+            | Presence::OwnProbeFailed,
+            _,
+        ) => Finding::Failing,
     }
 }
 
@@ -96,7 +101,7 @@ fn unready_reason(inputs: Inputs<'_>) -> UnreadyReason {
 
     match inputs.presence {
         Presence::Absent | Presence::Incomplete => UnreadyReason::Set("a container of the app does not run"),
-        Presence::Unready | Presence::ProbeFailed => UnreadyReason::Set("the app's probe has not passed"),
+        Presence::KubeletProbeFailed | Presence::OwnProbeFailed => UnreadyReason::Set("the app's probe has not passed"),
         // A health check replaces the port, which some apps never open.
         Presence::Closed if !inputs.has_health_check => UnreadyReason::Set("the app's port is not open"),
         Presence::Closed | Presence::Present | Presence::Unknown => {
@@ -156,7 +161,7 @@ mod tests {
             (Inputs { has_health_check: true, ..closed }, Unconfirmed, Failing, Clear),
             (Inputs { is_ending: true, ..closed }, Unconfirmed, Failing, Clear),
             (standby(Presence::Absent), Unconfirmed, Failing, Set("a container of the app does not run")),
-            (standby(Presence::Unready), ProbeFailed, Failing, Set(probe_reason)),
+            (standby(Presence::KubeletProbeFailed), ProbeFailed, Failing, Set(probe_reason)),
             (standby(Presence::Unknown), Unconfirmed, Unknown, Clear),
             (probed(&ProbeResult::Pending), ProbeFailed, Pending, Keep),
             (probed(&failed), ProbeFailed, Failing, Set(probe_reason)),

@@ -21,7 +21,7 @@ pub(crate) struct CheckFault {
 
 /// The reason why the app does not serve. A check's variant has its last result.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub(crate) enum Cause {
+pub(crate) enum FaultCause {
     #[error("{0}")]
     Refused(Refused),
     #[error("--proxy-startup-check has not passed: {0}")]
@@ -38,7 +38,7 @@ pub(crate) enum Cause {
     Exit(u8),
 }
 
-impl Cause {
+impl FaultCause {
     /// Returns the remedy, which names the flag to change.
     pub(super) const fn advice(&self) -> &'static str {
         match self {

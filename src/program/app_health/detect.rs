@@ -7,7 +7,7 @@ use tracing::{info, warn};
 use super::assessment::{Assessment, Inputs, UnreadyReason, assess};
 use super::blocking::BlockingCall;
 use super::container_probes::{ProbeResult, RunningProbes};
-use super::machine::{Observation, Situation};
+use super::machine::{Observation, ReplicaState};
 use super::monitor::AppMonitor;
 use super::presence::Presence;
 use super::settings::AppReady;
@@ -22,7 +22,7 @@ pub(super) async fn watch(ready: &AppReady, monitor: &AppMonitor) {
         ready,
         ports,
         monitor,
-        startup: Startup { since: clock::now(), is_over: false },
+        startup: StartupPhase { since: clock::now(), is_over: false },
         call: BlockingCall::default(),
         probes: None,
         logged: None,
@@ -41,7 +41,7 @@ struct Detector<'a> {
     ready: &'a AppReady,
     ports: &'a [u16],
     monitor: &'a AppMonitor,
-    startup: Startup,
+    startup: StartupPhase,
     call: BlockingCall,
     /// The probes, while the sidecar runs them itself.
     probes: Option<RunningProbes>,
@@ -57,15 +57,15 @@ impl Detector<'_> {
         let awaits_status = pod.awaits_status();
         let containers = pod.containers();
         let presence = self.read_presence(&containers).await;
-        pod.await_app(!self.startup.is_over && !matches!(presence, Presence::Unknown | Presence::Unready));
+        pod.await_app(!self.startup.is_over && !matches!(presence, Presence::Unknown | Presence::KubeletProbeFailed));
 
         let probed = self.probe(presence, &containers);
         let presence = presence.with_probes(probed.as_ref());
 
-        let situation = self.monitor.situation();
+        let replica = self.monitor.replica_state();
         if self.ready.check.is_none() {
             self.monitor.observe(Observation::Presence(presence)).await;
-            self.log(presence, probed.as_ref(), situation);
+            self.log(presence, probed.as_ref(), replica);
         }
 
         // The state machine may have just reported the app's health to the election, so that is read only now.
@@ -73,13 +73,13 @@ impl Detector<'_> {
             presence,
             probed: probed.as_ref(),
             awaits_status,
-            is_leading: situation.token.is_some(),
-            is_ending: situation.is_ending,
+            is_leading: replica.token.is_some(),
+            is_ending: replica.is_ending,
             has_health_check: self.ready.check.is_some(),
             is_healthy: self.monitor.watch.leadership().app_healthy == Some(true),
             has_unready_sidecar: pod.has_unready_sidecar(),
         });
-        self.publish(assessment, situation.now);
+        self.publish(assessment, replica.now);
     }
 
     fn publish(&self, assessment: Assessment, now: Moment) {
@@ -130,8 +130,8 @@ impl Detector<'_> {
         Some(probes.result(self.monitor.watch.is_leading(), clock::now()))
     }
 
-    fn log(&mut self, presence: Presence, probed: Option<&ProbeResult>, situation: Situation) {
-        let is_shutting_down = situation.token.is_some() && situation.is_ending;
+    fn log(&mut self, presence: Presence, probed: Option<&ProbeResult>, replica: ReplicaState) {
+        let is_shutting_down = replica.token.is_some() && replica.is_ending;
         if is_shutting_down || probed == Some(&ProbeResult::Pending) || self.logged == Some(presence) {
             return;
         }
@@ -156,12 +156,12 @@ impl Detector<'_> {
 }
 
 /// The app's startup phase. It ends when the app is present, or when its containers have run for the app grace period.
-struct Startup {
+struct StartupPhase {
     since: Moment,
     is_over: bool,
 }
 
-impl Startup {
+impl StartupPhase {
     fn update(&mut self, presence: Presence, now: Moment, grace: Duration) {
         if matches!(presence, Presence::Absent | Presence::Incomplete) {
             *self = Self { since: now, is_over: false };
@@ -181,7 +181,7 @@ mod tests {
 
     #[test]
     fn startup_restarts_after_a_crash_and_ends_after_the_grace_period() {
-        let mut startup = Startup { since: at(0), is_over: false };
+        let mut startup = StartupPhase { since: at(0), is_over: false };
         for (second, presence, is_over) in [
             (50, Absent, false),
             (100, Closed, false),

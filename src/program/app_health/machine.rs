@@ -8,7 +8,7 @@
 //! ```
 //!
 //! A verdict in any phase of a leadership leads to `Failed`, and the end of the leadership to `Standby`.
-//! [`Machine::verdict`] is the only place that ends a leadership because of the leader's checks.
+//! [`HealthMachine::verdict`] is the only place that ends a leadership because of the leader's checks.
 
 mod observation;
 mod action;
@@ -20,15 +20,15 @@ mod tests;
 
 use std::time::Duration;
 
-use super::cause::Cause;
+use super::cause::FaultCause;
 use super::probe::Probe;
 use super::settings::{AppReady, WatchedApp};
 use crate::clock::Moment;
 use crate::program::proxy::Startup;
-pub(super) use action::{Action, Event};
+pub(super) use action::{Action, HealthEvent};
 use campaign::Campaign;
 use liveness::Liveness;
-pub(super) use observation::{Observation, Situation};
+pub(super) use observation::{Observation, ReplicaState};
 use redleader_core::event::StepDown;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
@@ -63,7 +63,7 @@ enum Phase {
 
 /// The stages of an outage, each of which is logged once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Outage {
+enum OutageStage {
     Start,
     /// Only the readiness check is missing.
     Unready,
@@ -74,44 +74,44 @@ enum Outage {
 #[derive(Clone, Debug)]
 struct Failures {
     count: u32,
-    last: Cause,
+    last: FaultCause,
     at: Moment,
 }
 
 /// The decision that the leader steps down. Only app detection gives no cause, because it has logged its own.
 struct Verdict {
     reason: StepDown,
-    cause: Option<Cause>,
+    cause: Option<FaultCause>,
     /// The `terminationGracePeriodSeconds` of the probe that has failed.
     termination_grace: Option<Duration>,
 }
 
 impl Verdict {
-    fn new(reason: StepDown, failed_probe: Option<&Probe>, cause: Option<Cause>) -> Self {
+    fn new(reason: StepDown, failed_probe: Option<&Probe>, cause: Option<FaultCause>) -> Self {
         Self { reason, cause, termination_grace: failed_probe.and_then(|probe| probe.termination_grace) }
     }
 }
 
 /// The app's health on one replica.
 #[derive(Debug)]
-pub(super) struct Machine {
+pub(super) struct HealthMachine {
     app: WatchedApp,
     campaign: Campaign,
     token: Option<Token>,
     phase: Phase,
     /// The last finding of the ports or of the checks that requests wait for, while the app does not serve.
-    fault: Option<Cause>,
+    fault: Option<FaultCause>,
     /// True if the startup check has passed in this phase. The start budget then ends nothing.
     has_passed_startup: bool,
     /// The start of the outage, or the last time in it at which a port was open.
     open_at: Moment,
     /// The way in which the outage was last logged.
-    logged_as: Option<Outage>,
+    logged_as: Option<OutageStage>,
     liveness: Option<Liveness>,
     failures: Option<Failures>,
 }
 
-impl Machine {
+impl HealthMachine {
     pub(super) fn new(app: WatchedApp, ready: Option<&AppReady>, now: Moment) -> Self {
         Self {
             campaign: Campaign::new(ready, app.dead_after, now),
@@ -128,15 +128,15 @@ impl Machine {
     }
 
     /// Applies an observation.
-    pub(super) fn handle(&mut self, observation: Observation, situation: Situation) -> Vec<Action> {
-        self.follow_leadership(situation);
+    pub(super) fn handle(&mut self, observation: Observation, replica: ReplicaState) -> Vec<Action> {
+        self.follow_leadership(replica);
 
-        let now = situation.now;
+        let now = replica.now;
         let mut actions = Vec::new();
         match observation {
             Observation::Nothing => {}
             Observation::Health(result) => actions = self.campaign.handle_health(result),
-            Observation::Presence(presence) => actions = self.campaign.handle_presence(presence, situation),
+            Observation::Presence(presence) => actions = self.campaign.handle_presence(presence, replica),
             Observation::CampaignsLast(is_last) => actions.extend(self.campaign.handle_order(is_last)),
             Observation::Started => self.handle_start(now),
             Observation::StartupPassed => self.handle_startup_passed(),
@@ -152,17 +152,17 @@ impl Machine {
             }
             Observation::Exited => self.handle_exit(now),
             Observation::Outcome(Ok(())) => self.failures = None,
-            Observation::Outcome(Err(code)) => self.count_failure(Cause::Exit(code), now),
+            Observation::Outcome(Err(code)) => self.count_failure(FaultCause::Exit(code), now),
         }
 
-        if let Some(verdict) = self.verdict(situation) {
+        if let Some(verdict) = self.verdict(replica) {
             actions.extend(self.step_down(verdict, now));
         }
         actions
     }
 
     /// Forgets old failures, and changes the phase if a leadership has begun or ended.
-    fn follow_leadership(&mut self, Situation { now, token, .. }: Situation) {
+    fn follow_leadership(&mut self, ReplicaState { now, token, .. }: ReplicaState) {
         if self.phase == Phase::Standby {
             self.failures.take_if(|failures| now.since(failures.at) >= REMEMBERED_FOR);
         }
@@ -222,7 +222,7 @@ impl Machine {
     fn handle_startup_passed(&mut self) {
         self.has_passed_startup = true;
         if self.app.startup_check.is_some() {
-            self.fault.take_if(|fault| matches!(fault, Cause::StartupCheck(_)));
+            self.fault.take_if(|fault| matches!(fault, FaultCause::StartupCheck(_)));
             self.arm_liveness();
         }
     }
@@ -233,7 +233,7 @@ impl Machine {
         }
     }
 
-    fn handle_serving(&mut self, now: Moment) -> Option<Event> {
+    fn handle_serving(&mut self, now: Moment) -> Option<HealthEvent> {
         let since = match self.phase {
             Phase::Starting { since } | Phase::Reopening { since } => since,
             Phase::Standby if !self.app.has_command => {
@@ -253,10 +253,10 @@ impl Machine {
             self.arm_liveness();
         }
 
-        is_logged.then_some(Event::Serving { after: now.since(since) })
+        is_logged.then_some(HealthEvent::Serving { after: now.since(since) })
     }
 
-    fn handle_fault(&mut self, cause: Cause, now: Moment) -> Option<Event> {
+    fn handle_fault(&mut self, cause: FaultCause, now: Moment) -> Option<HealthEvent> {
         let (Phase::Starting { since } | Phase::Reopening { since }) = self.phase else {
             if self.phase == Phase::Standby && !self.app.has_command {
                 self.fault = Some(cause);
@@ -264,7 +264,7 @@ impl Machine {
             return None;
         };
 
-        if let Cause::Refused(refused) = &cause {
+        if let FaultCause::Refused(refused) = &cause {
             // Only CMD may listen on localhost for a while, as it initialises its data.
             if refused.on_localhost.is_some() && !self.app.has_command {
                 self.phase = Phase::Reopening { since };
@@ -278,33 +278,33 @@ impl Machine {
     }
 
     /// Returns the event to log if the outage has entered another stage.
-    fn note_outage(&mut self, cause: Cause, now: Moment) -> Option<Event> {
-        let outage = if !self.is_starting(now) {
-            Outage::Fault
-        } else if matches!(cause, Cause::ReadinessCheck(_)) {
-            Outage::Unready
+    fn note_outage(&mut self, cause: FaultCause, now: Moment) -> Option<HealthEvent> {
+        let stage = if !self.is_starting(now) {
+            OutageStage::Fault
+        } else if matches!(cause, FaultCause::ReadinessCheck(_)) {
+            OutageStage::Unready
         } else {
-            Outage::Start
+            OutageStage::Start
         };
-        if self.logged_as.replace(outage) == Some(outage) {
+        if self.logged_as.replace(stage) == Some(stage) {
             return None;
         }
 
-        match outage {
-            Outage::Fault => Some(Event::NotServing(cause)),
-            Outage::Start | Outage::Unready => Some(Event::Starting(cause)),
+        match stage {
+            OutageStage::Fault => Some(HealthEvent::NotServing(cause)),
+            OutageStage::Start | OutageStage::Unready => Some(HealthEvent::Starting(cause)),
         }
     }
 
     /// Returns true if the app's ports are closed, and a slow start does not explain that.
     fn is_refusing(&self, now: Moment) -> bool {
-        let is_closed = matches!(self.fault, Some(Cause::Refused(_)));
+        let is_closed = matches!(self.fault, Some(FaultCause::Refused(_)));
         is_closed && (matches!(self.phase, Phase::Reopening { .. }) || self.is_overdue(now))
     }
 
     /// Returns true if the app does not serve, and may be expected to soon.
     fn is_starting(&self, now: Moment) -> bool {
-        let stays_unready = matches!(self.fault, Some(Cause::ReadinessCheck(_))) && self.is_overdue(now);
+        let stays_unready = matches!(self.fault, Some(FaultCause::ReadinessCheck(_))) && self.is_overdue(now);
         self.outage_since().is_some() && !self.is_refusing(now) && !stays_unready
     }
 
@@ -321,7 +321,7 @@ impl Machine {
     }
 
     /// Decides whether the leader steps down: for a dead app, a failed liveness check or a late start, in this order.
-    fn verdict(&self, Situation { now, is_ending, .. }: Situation) -> Option<Verdict> {
+    fn verdict(&self, ReplicaState { now, is_ending, .. }: ReplicaState) -> Option<Verdict> {
         if matches!(self.phase, Phase::Standby | Phase::Failed) {
             return None;
         }
@@ -353,7 +353,7 @@ impl Machine {
 
     /// Returns the time since which an app that was running is gone, according to its ports or to app detection.
     fn dead_since(&self) -> Option<Moment> {
-        let is_closed = matches!((self.phase, &self.fault), (Phase::Reopening { .. }, Some(Cause::Refused(_))));
+        let is_closed = matches!((self.phase, &self.fault), (Phase::Reopening { .. }, Some(FaultCause::Refused(_))));
         let closed_since = (is_closed && self.app.steps_down_if_dead).then_some(self.open_at);
         closed_since.into_iter().chain(self.campaign.missing_since()).min()
     }
@@ -368,7 +368,7 @@ impl Machine {
         if let Some(cause) = cause {
             self.count_failure(cause.clone(), now);
             self.fault = Some(cause.clone());
-            actions.push(Action::Log(Event::SteppingDown { cause, failures: self.failure_count() }));
+            actions.push(Action::Log(HealthEvent::SteppingDown { cause, failures: self.failure_count() }));
         }
 
         if self.app.has_command {
@@ -393,7 +393,7 @@ impl Machine {
         COOLDOWN.saturating_mul(2_u32.saturating_pow(doublings)).min(self.app.grace).min(MAX_COOLDOWN)
     }
 
-    fn count_failure(&mut self, last: Cause, at: Moment) {
+    fn count_failure(&mut self, last: FaultCause, at: Moment) {
         self.failures = Some(Failures { count: self.failure_count().saturating_add(1), last, at });
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::machine::{Action, Event, Machine, Observation, Situation};
+use super::machine::{Action, HealthEvent, HealthMachine, Observation, ReplicaState};
 use super::readiness::{AppCondition, AppReadiness, Finding};
 use super::settings::{AppReady, CHECK_OF_COMMAND, WatchedApp};
 use crate::clock::{self, Moment, millis};
@@ -27,7 +27,7 @@ pub struct FailedApp {
 /// The app's health on this replica, which the checks and the wrapper share.
 #[derive(Debug)]
 pub struct AppMonitor {
-    machine: Mutex<Machine>,
+    machine: Mutex<HealthMachine>,
     has_command: bool,
     failed: Mutex<Option<FailedApp>>,
     condition: Mutex<AppCondition>,
@@ -50,7 +50,7 @@ impl AppMonitor {
         requests: Requests,
         pod: OwnPod,
     ) -> Self {
-        let machine = Mutex::new(Machine::new(app.clone(), ready, clock::now()));
+        let machine = Mutex::new(HealthMachine::new(app.clone(), ready, clock::now()));
         Self {
             machine,
             has_command: app.has_command,
@@ -131,12 +131,12 @@ impl AppMonitor {
         self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn machine(&self) -> MutexGuard<'_, Machine> {
+    pub(super) fn machine(&self) -> MutexGuard<'_, HealthMachine> {
         self.machine.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn situation(&self) -> Situation {
-        Situation {
+    pub(super) fn replica_state(&self) -> ReplicaState {
+        ReplicaState {
             token: self.watch.leading().map(|belief| belief.token),
             is_ending: self.is_ending(),
             now: clock::now(),
@@ -144,13 +144,13 @@ impl AppMonitor {
     }
 
     pub(super) async fn observe(&self, observation: Observation) {
-        let situation = self.situation();
-        for action in self.apply(observation, situation) {
+        let replica = self.replica_state();
+        for action in self.apply(observation, replica) {
             match action {
-                Action::Log(event) => self.log(&event, situation.token),
+                Action::Log(event) => self.log(&event, replica.token),
                 // The request to step down follows, and wakes the wrapper.
                 Action::StopCommand { termination_grace } => {
-                    *self.failed() = situation.token.map(|token| FailedApp { token, termination_grace });
+                    *self.failed() = replica.token.map(|token| FailedApp { token, termination_grace });
                 }
                 // An error means that the election has ended, which ends the process.
                 Action::Request(request) => drop(self.requests.send(request).await),
@@ -159,15 +159,14 @@ impl AppMonitor {
     }
 
     /// Updates the machine, and publishes its state before any other observation can change it.
-    fn apply(&self, observation: Observation, situation: Situation) -> Vec<Action> {
+    fn apply(&self, observation: Observation, replica: ReplicaState) -> Vec<Action> {
         let mut machine = self.machine();
-        let actions = machine.handle(observation, situation);
+        let actions = machine.handle(observation, replica);
 
-        self.watch.set_app_fault(machine.explanation(situation.now));
-        self.watch.update_unready(|unready| unready.checks = machine.unready(situation));
+        self.watch.set_app_fault(machine.explanation(replica.now));
+        self.watch.update_unready(|unready| unready.checks = machine.unready(replica));
 
-        if let (Some(gate), Some(token), Some(state)) = (&self.gate, situation.token, machine.app_state(situation.now))
-        {
+        if let (Some(gate), Some(token), Some(state)) = (&self.gate, replica.token, machine.app_state(replica.now)) {
             gate.set_app_state(token, state);
         }
         if let Some(gate) = &self.gate {
@@ -176,22 +175,22 @@ impl AppMonitor {
         actions
     }
 
-    fn log(&self, event: &Event, token: Option<Token>) {
+    fn log(&self, event: &HealthEvent, token: Option<Token>) {
         match event {
-            Event::Healthy => info!("app healthy"),
-            Event::NotHealthy { failure, failures, is_first_result } => {
+            HealthEvent::Healthy => info!("app healthy"),
+            HealthEvent::NotHealthy { failure, failures, is_first_result } => {
                 let hint = (self.has_command && *is_first_result).then_some(CHECK_OF_COMMAND);
                 warn!(reason = %failure, output = failure.output, failures, hint, "app not healthy");
             }
-            Event::Starting(cause) => info!(token, reason = %cause, output = cause.output(), "app starting"),
-            Event::NotServing(cause) => {
+            HealthEvent::Starting(cause) => info!(token, reason = %cause, output = cause.output(), "app starting"),
+            HealthEvent::NotServing(cause) => {
                 warn!(token, reason = %cause, output = cause.output(), hint = cause.advice(), "app not serving")
             }
-            Event::Serving { after } => info!(token, elapsed_ms = millis(*after), "app serving"),
-            Event::LivenessFailed { failure, failures, threshold } => {
+            HealthEvent::Serving { after } => info!(token, elapsed_ms = millis(*after), "app serving"),
+            HealthEvent::LivenessFailed { failure, failures, threshold } => {
                 warn!(token, reason = %failure, output = failure.output, failures, threshold, "liveness check failed");
             }
-            Event::SteppingDown { cause, failures } => {
+            HealthEvent::SteppingDown { cause, failures } => {
                 let hint = cause.advice();
                 let output = cause.output();
                 warn!(token, reason = %cause, output, failures, hint, "app not serving: stepping down");

@@ -21,10 +21,10 @@ pub(crate) enum Presence {
     Incomplete,
     /// An expected port is not open.
     Closed,
-    /// A container's own probe has not passed.
-    Unready,
+    /// The kubelet reports that a container's probe has not passed.
+    KubeletProbeFailed,
     /// The port is open, but a probe that the sidecar runs itself has not passed.
-    ProbeFailed,
+    OwnProbeFailed,
     /// No port or probe is known, and no port is open.
     Unknown,
 }
@@ -58,7 +58,7 @@ impl Presence {
         if !expected.iter().all(|ports| is_open(ports)) {
             Self::Closed
         } else if probed.iter().any(|container| container.probe == Some(false)) {
-            Self::Unready
+            Self::KubeletProbeFailed
         } else if expected.is_empty() && probed.is_empty() && open.iter().all(|port| *port >= MIN_EPHEMERAL_PORT) {
             Self::Unknown
         } else {
@@ -69,7 +69,7 @@ impl Presence {
     /// Applies the result of the probes that the sidecar runs itself.
     pub(super) const fn with_probes(self, probed: Option<&ProbeResult>) -> Self {
         match probed {
-            Some(ProbeResult::Pending | ProbeResult::Failed(_)) => Self::ProbeFailed,
+            Some(ProbeResult::Pending | ProbeResult::Failed(_)) => Self::OwnProbeFailed,
             Some(ProbeResult::Passed { .. }) | None => self,
         }
     }
@@ -91,7 +91,9 @@ impl Presence {
                 "the app's port{ports} is not open: other replicas go first, and a leader steps down after each \
                  --app-grace; if the app never opens it, or only as the leader, set --app-detect to off"
             ),
-            Self::Unready | Self::ProbeFailed => "the app's own probe has not passed: other replicas go first".into(),
+            Self::KubeletProbeFailed | Self::OwnProbeFailed => {
+                "the app's own probe has not passed: other replicas go first".into()
+            }
             Self::Unknown => "no port is open, so the app may not have started: other replicas go first; for an app \
                               without a port use --app-ready, or set --app-detect to off"
                 .into(),
@@ -120,7 +122,7 @@ mod tests {
             (vec![], vec![90], vec![down(&[80])], Absent),
             (vec![], vec![80], vec![down(&[80])], Present),
             (vec![], vec![], vec![down(&[]), up(&[])], Incomplete),
-            (vec![80], vec![80], vec![probed(&[80], false)], Unready),
+            (vec![80], vec![80], vec![probed(&[80], false)], KubeletProbeFailed),
             (vec![80], vec![], vec![probed(&[80], true)], Present),
         ] {
             let found = Presence::of(&given, &open.iter().copied().collect(), &containers);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::SetOnce;
 
-use super::cause::{Cause, CheckFault};
+use super::cause::{CheckFault, FaultCause};
 use super::checker::Checker;
 use super::machine::Observation;
 use super::monitor::AppMonitor;
@@ -28,17 +28,17 @@ struct Step {
     checker: Checker,
     timeout: Duration,
     period: Duration,
-    cause: fn(CheckFault) -> Cause,
+    cause: fn(CheckFault) -> FaultCause,
 }
 
 /// The result of one run of a [`Step`] that has not passed.
 struct Retry {
-    cause: Cause,
+    cause: FaultCause,
     at: Moment,
 }
 
 impl Step {
-    fn new(probe: &Probe, cause: fn(CheckFault) -> Cause) -> Self {
+    fn new(probe: &Probe, cause: fn(CheckFault) -> FaultCause) -> Self {
         Self { checker: Checker::new(probe.check.clone()), timeout: probe.timeout, period: probe.period, cause }
     }
 }
@@ -54,8 +54,8 @@ impl ServingChecks {
     pub(super) fn new(app: &WatchedApp, monitor: &AppMonitor) -> Self {
         Self {
             ports: monitor.gate.clone().map(|gate| ProxiedPorts::new(app.ports.clone(), gate)),
-            startup: app.startup_check.as_ref().map(|probe| Step::new(probe, Cause::StartupCheck)),
-            readiness: app.readiness_check.as_ref().map(|probe| Step::new(probe, Cause::ReadinessCheck)),
+            startup: app.startup_check.as_ref().map(|probe| Step::new(probe, FaultCause::StartupCheck)),
+            readiness: app.readiness_check.as_ref().map(|probe| Step::new(probe, FaultCause::ReadinessCheck)),
         }
     }
 
@@ -140,9 +140,9 @@ impl ServingChecks {
         Err(Retry { cause: cause(failed.into()), at: now + schedule.pause(now, *period) })
     }
 
-    async fn inspect_ports(&mut self) -> Result<(), Cause> {
+    async fn inspect_ports(&mut self) -> Result<(), FaultCause> {
         let Some(ports) = &mut self.ports else { return Ok(()) };
-        ports.inspect().await.map_err(Cause::Refused)
+        ports.inspect().await.map_err(FaultCause::Refused)
     }
 }
 

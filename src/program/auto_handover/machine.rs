@@ -2,7 +2,7 @@
 
 mod input;
 mod output;
-mod outage;
+mod unreachable_time;
 mod term;
 mod suspicion;
 mod skipped_revisions;
@@ -19,12 +19,12 @@ use crate::clock::{Moment, millis};
 use crate::program::app_health::readiness::{AppReadiness, Finding};
 use crate::program::kubernetes::Exclusion;
 pub(crate) use input::{Holder, Rules, Situation, Standbys};
-use outage::{Confirmation, Outage};
-pub(super) use output::{Cause, Event, Handover};
+pub(super) use output::{Handover, HandoverEvent, Trigger};
 use redleader_core::name::Identity;
 use skipped_revisions::SkippedRevisions;
 use suspicion::Suspicion;
 use term::Term;
+use unreachable_time::{Confirmation, UnreachableTime};
 
 /// The time for which a leader serves before it hands over to another revision. Revisions have no order, so this is
 /// also the time that Kubernetes gets to remove the old pod before a single new one would hand the lock back.
@@ -53,13 +53,13 @@ enum ServiceHistory {
 /// A handover after which no holder has been seen yet.
 #[derive(Debug)]
 struct PendingHandover {
-    cause: Cause,
+    trigger: Trigger,
     /// The successor's revision.
     revision: Option<String>,
 }
 
 #[derive(Debug)]
-pub(super) struct Machine {
+pub(super) struct HandoverMachine {
     rules: Rules,
     situation: Situation,
     term: Option<Term>,
@@ -72,10 +72,10 @@ pub(super) struct Machine {
     suspicion: Option<Suspicion>,
     history: ServiceHistory,
     skipped: SkippedRevisions,
-    events: Vec<Event>,
+    events: Vec<HandoverEvent>,
 }
 
-impl Machine {
+impl HandoverMachine {
     pub(super) fn new(rules: Rules) -> Self {
         Self {
             rules,
@@ -100,8 +100,8 @@ impl Machine {
         if self.situation.is_in_service() {
             self.history = ServiceHistory::Entered;
             self.returns = 0;
-            if self.outage().is_some_and(|outage| outage.confirmation != Confirmation::Awaited) {
-                self.events.push(Event::Reachable);
+            if self.unreachable().is_some_and(|unreachable| unreachable.confirmation != Confirmation::Awaited) {
+                self.events.push(HandoverEvent::Reachable);
             }
         }
 
@@ -130,42 +130,44 @@ impl Machine {
     /// Delays the repetition of a handover that no other replica has completed.
     fn note_return(&mut self) {
         match self.pending.take() {
-            Some(PendingHandover { cause: Cause::Unreachable, .. }) => self.returns = self.returns.saturating_add(1),
-            Some(PendingHandover { cause: Cause::Rollout | Cause::AppBroken, revision: Some(revision) }) => {
+            Some(PendingHandover { trigger: Trigger::Unreachable, .. }) => {
+                self.returns = self.returns.saturating_add(1)
+            }
+            Some(PendingHandover { trigger: Trigger::Rollout | Trigger::AppBroken, revision: Some(revision) }) => {
                 self.events.push(self.skipped.pause(revision, self.situation.now));
             }
             Some(_) | None => {}
         }
     }
 
-    /// Returns true if the caller should read the pod now, observe it, and call [`Machine::handle_confirmation`].
+    /// Returns true if the caller should read the pod now, observe it, and call [`HandoverMachine::handle_confirmation`].
     pub(super) fn needs_confirmation(&self) -> bool {
-        self.outage().is_some_and(Outage::needs_confirmation)
+        self.unreachable().is_some_and(UnreachableTime::needs_confirmation)
     }
 
     pub(super) fn handle_confirmation(&mut self, result: Result<(), String>) {
-        let Some(outage) = self.term.as_mut().and_then(|term| term.outage.as_mut()) else { return };
+        let Some(unreachable) = self.term.as_mut().and_then(|term| term.unreachable.as_mut()) else { return };
         match result {
             Ok(()) => {
-                if !outage.is_confirmed()
+                if !unreachable.is_confirmed()
                     && let Some(fault) = self.situation.fault()
                 {
-                    self.events.push(Event::Unreachable(fault));
+                    self.events.push(HandoverEvent::Unreachable(fault));
                 }
-                outage.confirm();
+                unreachable.confirm();
             }
             Err(reason) => {
-                if outage.confirmation != Confirmation::Failed {
-                    self.events.push(Event::Unconfirmed { reason });
+                if unreachable.confirmation != Confirmation::Failed {
+                    self.events.push(HandoverEvent::Unconfirmed { reason });
                 }
-                outage.restart();
+                unreachable.restart();
             }
         }
     }
 
-    /// Returns true if the caller should list the replicas now, and pass them to [`Machine::decide`].
+    /// Returns true if the caller should list the replicas now, and pass them to [`HandoverMachine::decide`].
     pub(super) fn begin_listing(&mut self) -> bool {
-        if self.situation.now < self.next_listing || self.possible_cause().is_none() {
+        if self.situation.now < self.next_listing || self.possible_trigger().is_none() {
             return false;
         }
         self.next_listing = self.situation.now + LIST_EVERY;
@@ -175,24 +177,24 @@ impl Machine {
     /// Returns the handover that is due, if any. There is no listing on a Lease, or if it has failed.
     pub(super) fn decide(&mut self, listing: Option<&Listing>) -> Option<Handover> {
         let in_a_row = std::mem::take(&mut self.incomplete_listings) + 1;
-        let cause = self.possible_cause()?;
+        let trigger = self.possible_trigger()?;
         let successor = match listing {
             Some(listing) => {
                 self.events.extend(self.skipped.update(&listing.replicas));
-                Some(self.choose(cause, &listing.replicas)?)
+                Some(self.choose(trigger, &listing.replicas)?)
             }
             // Only a leader that gets no traffic has nothing to lose from an unknown successor.
-            None if cause == Cause::Unreachable => None,
+            None if trigger == Trigger::Unreachable => None,
             None => return None,
         };
 
         let is_incomplete = listing.is_some_and(|listing| listing.unanswered > 0);
-        if cause == Cause::Rollout && is_incomplete && in_a_row < INCOMPLETE_LISTINGS {
+        if trigger == Trigger::Rollout && is_incomplete && in_a_row < INCOMPLETE_LISTINGS {
             self.incomplete_listings = in_a_row;
             return None;
         }
 
-        if cause == Cause::Unreachable {
+        if trigger == Trigger::Unreachable {
             let is_promising = successor.is_some_and(|standby| standby.reachability.suspect_for_ms.is_none());
             if self.suspicion.is_some() && !is_promising && !self.has_waited(SUSPECT_FACTOR) {
                 return None;
@@ -201,15 +203,15 @@ impl Machine {
         }
 
         self.pending =
-            Some(PendingHandover { cause, revision: successor.and_then(|standby| standby.revision.clone()) });
-        Some(Handover { to: successor.and_then(identity), cause })
+            Some(PendingHandover { trigger, revision: successor.and_then(|standby| standby.revision.clone()) });
+        Some(Handover { to: successor.and_then(identity), trigger })
     }
 
-    /// Returns the cause for which this replica would hand over now, if a suitable standby were ready.
-    fn possible_cause(&self) -> Option<Cause> {
+    /// Returns the reason for which this replica would hand over now, if a suitable standby were ready.
+    fn possible_trigger(&self) -> Option<Trigger> {
         let term = self.term.as_ref()?;
         if self.has_waited(1) && !self.situation.is_waiting_for_app() {
-            return Some(Cause::Unreachable);
+            return Some(Trigger::Unreachable);
         }
 
         // An app that shuts down often turns unready first and may still be working, so its replica keeps the lock.
@@ -221,36 +223,36 @@ impl Machine {
         let led_for = now.since(term.elected_at);
         let keeps_failing = app.readiness == AppReadiness::ProbeFailed && now.since(app.since) >= self.rules.tolerance;
         if keeps_failing && led_for >= self.rules.app_grace {
-            return Some(Cause::AppUnready);
+            return Some(Trigger::AppUnready);
         }
 
-        // The remaining causes compare revisions.
+        // The remaining triggers compare revisions.
         self.rules.revision.as_ref()?;
         let was_failing = app.failing_since.is_some_and(|since| since <= term.elected_at);
         if was_failing && app.finding == Finding::Failing && led_for >= self.rules.tolerance {
-            return Some(Cause::AppBroken);
+            return Some(Trigger::AppBroken);
         }
 
-        (term.is_serving(&self.situation) && term.served >= SERVES_BEFORE_ROLLOUT).then_some(Cause::Rollout)
+        (term.is_serving(&self.situation) && term.served >= SERVES_BEFORE_ROLLOUT).then_some(Trigger::Rollout)
     }
 
     /// Returns the best successor among these replicas, if any is suitable.
-    fn choose<'a>(&self, cause: Cause, replicas: &'a [ReplicaInfo]) -> Option<&'a ReplicaInfo> {
+    fn choose<'a>(&self, trigger: Trigger, replicas: &'a [ReplicaInfo]) -> Option<&'a ReplicaInfo> {
         let is_ready = |replica: &ReplicaInfo| replica.ready || self.rules.standbys == Standbys::WithoutReadiness;
         let mut standbys = Vec::from_iter(replicas.iter().filter(|it| it.can_take_over() && is_ready(it)));
         let has_own_revision = |standby: &ReplicaInfo| standby.revision == self.rules.revision;
 
         // Kubernetes removes the old standbys first, so a revision that still has one is not being replaced.
-        if cause == Cause::Rollout && standbys.iter().any(|standby| has_own_revision(standby)) {
+        if trigger == Trigger::Rollout && standbys.iter().any(|standby| has_own_revision(standby)) {
             return None;
         }
-        if matches!(cause, Cause::Rollout | Cause::AppBroken) {
+        if matches!(trigger, Trigger::Rollout | Trigger::AppBroken) {
             let is_usable = |revision: &str| !self.skipped.contains(revision, self.situation.now);
             standbys.retain(|standby| !has_own_revision(standby) && standby.revision.as_deref().is_some_and(is_usable));
         }
 
         // Taking the oldest suspect first gives each its turn.
-        let doubts_revision = cause == Cause::Unreachable && self.history != ServiceHistory::Entered;
+        let doubts_revision = trigger == Trigger::Unreachable && self.history != ServiceHistory::Entered;
         standbys.sort_by_key(|standby| {
             let suspicion = standby.reachability.suspect_for_ms.map(Reverse);
             (suspicion, doubts_revision && has_own_revision(standby), standby.rank())
@@ -258,8 +260,8 @@ impl Machine {
         standbys.into_iter().find(|standby| identity(standby).is_some())
     }
 
-    fn outage(&self) -> Option<&Outage> {
-        self.term.as_ref()?.outage.as_ref()
+    fn unreachable(&self) -> Option<&UnreachableTime> {
+        self.term.as_ref()?.unreachable.as_ref()
     }
 
     /// Returns true if the leader's pod matches the selector, and has yet to become Ready.
@@ -272,7 +274,7 @@ impl Machine {
     fn has_waited(&self, factor: u32) -> bool {
         let usual = if self.is_becoming_ready() { self.rules.app_grace.max(MIN_READY_WAIT) } else { UNREACHABLE_WAIT };
         let wait = (usual * factor).saturating_mul(2_u32.saturating_pow(self.returns));
-        self.outage().is_some_and(|outage| outage.has_lasted(wait))
+        self.unreachable().is_some_and(|unreachable| unreachable.has_lasted(wait))
     }
 
     fn become_suspect(&mut self) {
@@ -304,7 +306,7 @@ impl Machine {
             let fault = self.suspicion.as_ref()?.fault.clone();
             return Some(AppFault { cause: format!("in its last leadership, {}", fault.cause), ..fault });
         }
-        if !self.outage()?.is_confirmed() {
+        if !self.unreachable()?.is_confirmed() {
             return None;
         }
         Some(AppFault { is_starting: self.is_becoming_ready() && !self.has_waited(1), ..self.situation.fault()? })
@@ -328,7 +330,7 @@ impl Machine {
         (is_overdue || self.suspicion.is_some()).then(|| exclusion.to_string())
     }
 
-    pub(super) fn take_events(&mut self) -> Vec<Event> {
+    pub(super) fn take_events(&mut self) -> Vec<HandoverEvent> {
         std::mem::take(&mut self.events)
     }
 }

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use crate::program::app_health::cause::{Cause, CheckFault};
+use crate::program::app_health::cause::{CheckFault, FaultCause};
 use redleader_core::request::Request;
 
 /// An effect of an observation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     Request(Request),
-    Log(Event),
+    Log(HealthEvent),
     /// Stop CMD without waiting for its requests, and within this time if that is less than the stop timeout.
     StopCommand {
         termination_grace: Option<Duration>,
@@ -18,12 +18,12 @@ pub(crate) enum Action {
 
 /// An event for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Event {
+pub(crate) enum HealthEvent {
     Healthy,
     NotHealthy { failure: CheckFault, failures: u32, is_first_result: bool },
-    Starting(Cause),
-    NotServing(Cause),
+    Starting(FaultCause),
+    NotServing(FaultCause),
     Serving { after: Duration },
     LivenessFailed { failure: CheckFault, failures: u32, threshold: u32 },
-    SteppingDown { cause: Cause, failures: u32 },
+    SteppingDown { cause: FaultCause, failures: u32 },
 }

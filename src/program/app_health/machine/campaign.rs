@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
-use super::action::{Action, Event};
-use super::observation::Situation;
+use super::action::{Action, HealthEvent};
+use super::observation::ReplicaState;
 use crate::clock::Moment;
-use crate::program::app_health::cause::{Cause, CheckFault};
+use crate::program::app_health::cause::{CheckFault, FaultCause};
 use crate::program::app_health::presence::Presence;
 use crate::program::app_health::settings::AppReady;
 use redleader_core::request::{Readiness, Request};
@@ -26,7 +26,7 @@ pub(super) struct Campaign {
     failures: u32,
     threshold: u32,
     /// The failure of the health check, while the app is unhealthy.
-    fault: Option<Cause>,
+    fault: Option<FaultCause>,
     /// The time that a leader waits for an app that has disappeared.
     dead_after: Duration,
     presence: Presence,
@@ -62,32 +62,32 @@ impl Campaign {
             Ok(()) => {
                 self.failures = 0;
                 self.fault = None;
-                Event::Healthy
+                HealthEvent::Healthy
             }
             Err(failure) => {
                 self.failures = self.failures.saturating_add(1);
                 if self.failures < self.threshold {
                     return Vec::new();
                 }
-                self.fault = Some(Cause::HealthCheck(failure.clone()));
-                Event::NotHealthy { failure, failures: self.failures, is_first_result: self.is_healthy.is_none() }
+                self.fault = Some(FaultCause::HealthCheck(failure.clone()));
+                HealthEvent::NotHealthy { failure, failures: self.failures, is_first_result: self.is_healthy.is_none() }
             }
         };
 
-        let is_healthy = event == Event::Healthy;
+        let is_healthy = event == HealthEvent::Healthy;
         if self.is_healthy.replace(is_healthy) == Some(is_healthy) {
             return Vec::new();
         }
         vec![Action::Log(event), Action::Request(Request::Health(is_healthy))]
     }
 
-    pub(super) fn handle_presence(&mut self, presence: Presence, situation: Situation) -> Vec<Action> {
-        let Situation { now, token, is_ending } = situation;
+    pub(super) fn handle_presence(&mut self, presence: Presence, replica: ReplicaState) -> Vec<Action> {
+        let ReplicaState { now, token, is_ending } = replica;
         let leads = token.is_some();
         // An app that shuts down closes its port first and may still be working, so its replica keeps the lock.
         self.presence = if leads && is_ending { Presence::Present } else { presence };
         self.detected_at = now;
-        let is_running = matches!(self.presence, Presence::Present | Presence::ProbeFailed);
+        let is_running = matches!(self.presence, Presence::Present | Presence::OwnProbeFailed);
         if is_running || !leads {
             self.settled_at = now;
             self.was_present = is_running;
@@ -96,8 +96,10 @@ impl Campaign {
         self.detected = match self.presence {
             Presence::Present => Readiness::Ready,
             // The kubelet may get another result than the sidecar, so this failure alone never ends a leadership.
-            Presence::Unknown | Presence::ProbeFailed => Readiness::Unknown,
-            Presence::Absent | Presence::Incomplete | Presence::Closed | Presence::Unready => Readiness::NotReady,
+            Presence::Unknown | Presence::OwnProbeFailed => Readiness::Unknown,
+            Presence::Absent | Presence::Incomplete | Presence::Closed | Presence::KubeletProbeFailed => {
+                Readiness::NotReady
+            }
         };
         let mut actions = Vec::from_iter(self.report_readiness());
 
@@ -137,7 +139,7 @@ impl Campaign {
         self.was_present = false;
     }
 
-    pub(super) const fn fault(&self) -> Option<&Cause> {
+    pub(super) const fn fault(&self) -> Option<&FaultCause> {
         self.fault.as_ref()
     }
 }

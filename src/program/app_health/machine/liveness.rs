@@ -1,8 +1,8 @@
 //! Counts the failures of `--liveness-check` in one run of CMD.
 
-use super::action::Event;
+use super::action::HealthEvent;
 use crate::clock::Moment;
-use crate::program::app_health::cause::{Cause, CheckFault};
+use crate::program::app_health::cause::{CheckFault, FaultCause};
 use crate::program::app_health::settings::WatchedApp;
 
 /// The progress of the check.
@@ -44,7 +44,7 @@ impl Liveness {
         !matches!(self.stage, Stage::Starting { until } if now < until)
     }
 
-    pub(super) fn handle(&mut self, result: Result<(), CheckFault>, now: Moment) -> Option<Event> {
+    pub(super) fn handle(&mut self, result: Result<(), CheckFault>, now: Moment) -> Option<HealthEvent> {
         self.last_failure = result.err();
         let Some(failure) = self.last_failure.clone() else {
             self.arm();
@@ -55,13 +55,17 @@ impl Liveness {
             return None;
         }
         self.failures = self.failures.saturating_add(1);
-        Some(Event::LivenessFailed { failure, failures: self.failures, threshold: self.threshold })
+        Some(HealthEvent::LivenessFailed { failure, failures: self.failures, threshold: self.threshold })
     }
 
     /// Returns the failure of the last check, whether it counts or not.
-    pub(super) fn fault(&self) -> Option<Cause> {
+    pub(super) fn fault(&self) -> Option<FaultCause> {
         let failure = self.last_failure.clone()?;
-        Some(if self.stage == Stage::Started { Cause::LivenessCheck(failure) } else { Cause::NeverLive(failure) })
+        Some(if self.stage == Stage::Started {
+            FaultCause::LivenessCheck(failure)
+        } else {
+            FaultCause::NeverLive(failure)
+        })
     }
 
     /// Returns true if the last check has failed, and that counts.
@@ -70,7 +74,7 @@ impl Liveness {
     }
 
     /// Returns the failure that has reached the threshold, if any.
-    pub(super) fn verdict(&self) -> Option<Cause> {
+    pub(super) fn verdict(&self) -> Option<FaultCause> {
         if self.failures >= self.threshold { self.fault() } else { None }
     }
 }

@@ -1,13 +1,13 @@
 //! The input of the state machine.
 
 use crate::clock::Moment;
-use crate::program::app_health::cause::{Cause, CheckFault};
+use crate::program::app_health::cause::{CheckFault, FaultCause};
 use crate::program::app_health::presence::Presence;
 use redleader_core::reply::Token;
 
 /// The replica's state at the time of an observation.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Situation {
+pub(crate) struct ReplicaState {
     pub(crate) now: Moment,
     /// The token of this replica's leadership, unless that has begun to end.
     pub(crate) token: Option<Token>,
@@ -18,7 +18,7 @@ pub(crate) struct Situation {
 /// A fact about the app.
 #[derive(Clone, Debug)]
 pub(crate) enum Observation {
-    /// Only the situation has changed.
+    /// Only the replica's state has changed.
     Nothing,
     /// The result of `--app-ready`.
     Health(Result<(), CheckFault>),
@@ -33,7 +33,7 @@ pub(crate) enum Observation {
     /// A proxied port is open, and the startup check and the readiness check have passed.
     Serving,
     /// One of those is missing.
-    NotServing(Cause),
+    NotServing(FaultCause),
     /// The app has closed its proxied ports, or another process has opened them.
     PortsClosed,
     /// The result of `--liveness-check`.

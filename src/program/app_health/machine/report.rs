@@ -1,12 +1,12 @@
 //! The state of the app, as the gate and the user see it.
 
 use super::liveness::Liveness;
-use super::{Machine, Phase, Situation};
+use super::{HealthMachine, Phase, ReplicaState};
 use crate::app_fault::AppFault;
 use crate::clock::Moment;
 use crate::program::proxy::{AppState, Startup};
 
-impl Machine {
+impl HealthMachine {
     /// Returns the state for the gate, or `None` if the gate has no use for one.
     pub(in crate::program::app_health) fn app_state(&self, now: Moment) -> Option<AppState> {
         let is_unchecked = self.fault.is_none();
@@ -62,8 +62,8 @@ impl Machine {
     }
 
     /// Returns the cause of a present failure. An ordinary start or shutdown is none.
-    pub(in crate::program::app_health) fn unready(&self, situation: Situation) -> Option<String> {
-        if situation.is_ending {
+    pub(in crate::program::app_health) fn unready(&self, replica: ReplicaState) -> Option<String> {
+        if replica.is_ending {
             return None;
         }
         // The failures of an earlier leadership say nothing about the next start.
@@ -71,7 +71,7 @@ impl Machine {
             return self.fault.as_ref().or(self.campaign.fault()).map(ToString::to_string);
         }
 
-        let fault = self.explanation(situation.now)?;
+        let fault = self.explanation(replica.now)?;
         (!fault.is_starting || fault.failures > 0).then_some(fault.cause)
     }
 

@@ -16,8 +16,8 @@ fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-fn at(second: u64, token: Option<Token>) -> Situation {
-    Situation { now: Moment::default() + seconds(second), token, is_ending: false }
+fn at(second: u64, token: Option<Token>) -> ReplicaState {
+    ReplicaState { now: Moment::default() + seconds(second), token, is_ending: false }
 }
 
 fn probe() -> Option<Probe> {
@@ -45,7 +45,7 @@ fn wrapper() -> WatchedApp {
 }
 
 fn refused_with(on_localhost: Option<SocketAddr>) -> Observation {
-    Observation::NotServing(Cause::Refused(Refused { addresses: vec![APP], on_localhost }))
+    Observation::NotServing(FaultCause::Refused(Refused { addresses: vec![APP], on_localhost }))
 }
 
 fn refused() -> Observation {
@@ -61,11 +61,11 @@ fn status_503() -> CheckFault {
 }
 
 fn startup_fails() -> Observation {
-    Observation::NotServing(Cause::StartupCheck(status_503()))
+    Observation::NotServing(FaultCause::StartupCheck(status_503()))
 }
 
 fn readiness_fails() -> Observation {
-    Observation::NotServing(Cause::ReadinessCheck(status_503()))
+    Observation::NotServing(FaultCause::ReadinessCheck(status_503()))
 }
 
 fn liveness_fails() -> Observation {
@@ -82,7 +82,7 @@ type Script<'a> = &'a [(u64, &'a [Observation])];
 
 /// Runs a leader for 200 s, and returns each action with its second.
 fn actions(app: WatchedApp, script: Script<'_>) -> Vec<(u64, Action)> {
-    let mut machine = Machine::new(app, None, Moment::default());
+    let mut machine = HealthMachine::new(app, None, Moment::default());
     let mut found = Vec::new();
     for second in 0..200 {
         let (_, observations) = script.iter().rfind(|(from, _)| *from <= second).unwrap();
@@ -201,15 +201,16 @@ fn a_readiness_check_does_not_delay_the_liveness_check() {
 #[test]
 fn a_failing_readiness_check_is_logged_once_as_a_start_and_once_as_a_fault() {
     let script: Script<'_> = &[(0, &[Started, StartupPassed, refused()]), (1, &[readiness_fails()])];
-    let cause = Cause::ReadinessCheck(status_503());
-    let expected = [(1, Action::Log(Event::Starting(cause.clone()))), (60, Action::Log(Event::NotServing(cause)))];
+    let cause = FaultCause::ReadinessCheck(status_503());
+    let expected =
+        [(1, Action::Log(HealthEvent::Starting(cause.clone()))), (60, Action::Log(HealthEvent::NotServing(cause)))];
     assert_eq!(actions(with_readiness_check(wrapper()), script)[1..], expected);
 }
 
 #[test]
 fn the_cooldown_doubles_with_each_failed_liveness_check_up_to_the_app_grace() {
     let app = WatchedApp { grace: seconds(20), ..with_liveness_check() };
-    let mut machine = Machine::new(app, None, Moment::default());
+    let mut machine = HealthMachine::new(app, None, Moment::default());
     let mut cooldowns = Vec::new();
     for token in 1..=7 {
         for observation in [Started, Serving, LIVENESS_PASSES, liveness_fails(), liveness_fails(), liveness_fails()] {
@@ -230,13 +231,13 @@ fn detection_ends_a_leadership_early_only_if_the_app_has_disappeared() {
         (Unknown, Unknown, vec![]),
         (Closed, Present, vec![]),
         (Closed, Closed, vec![]),
-        (Present, Unready, vec![]),
+        (Present, KubeletProbeFailed, vec![]),
         (Present, Closed, vec![3]),
         (Present, Unknown, vec![3]),
         (Present, Incomplete, vec![3]),
         (Present, Absent, vec![3]),
     ] {
-        let mut machine = Machine::new(WatchedApp { ports: Vec::new(), ..sidecar() }, None, Moment::default());
+        let mut machine = HealthMachine::new(WatchedApp { ports: Vec::new(), ..sidecar() }, None, Moment::default());
         machine.handle(Observation::Presence(as_standby), at(0, None));
         let deposes = |it: &Action| matches!(it, Action::Request(Request::Resign { .. } | Request::Health(false)));
         let mut observe = |second| machine.handle(Observation::Presence(as_leader), at(second, Some(1)));
@@ -247,17 +248,17 @@ fn detection_ends_a_leadership_early_only_if_the_app_has_disappeared() {
 
 #[test]
 fn a_terminating_sidecar_keeps_the_lock_after_its_app_has_gone() {
-    let mut machine = Machine::new(sidecar(), None, Moment::default());
+    let mut machine = HealthMachine::new(sidecar(), None, Moment::default());
     let gone = [refused(), CLOSED].into_iter().cycle().take(100);
     for (second, observation) in (0..).zip([PRESENT, Started, Serving, PortsClosed].into_iter().chain(gone)) {
-        let actions = machine.handle(observation, Situation { is_ending: true, ..at(second, Some(1)) });
+        let actions = machine.handle(observation, ReplicaState { is_ending: true, ..at(second, Some(1)) });
         assert!(!actions.iter().any(|it| matches!(it, Action::Request(Request::Resign { .. }))), "{second}");
     }
 }
 
 #[test]
 fn failures_are_counted_across_leaderships_until_the_app_recovers() {
-    let mut machine = Machine::new(wrapper(), None, Moment::default());
+    let mut machine = HealthMachine::new(wrapper(), None, Moment::default());
     let exited = "CMD exited with code 73";
     for (second, token, observations, expected) in [
         (0, Some(1), vec![Started], None),
@@ -284,7 +285,7 @@ fn failures_are_counted_across_leaderships_until_the_app_recovers() {
 
 #[test]
 fn a_late_check_does_not_open_the_gate_after_cmd_has_exited() {
-    let mut machine = Machine::new(WatchedApp { startup_check: probe(), ..wrapper() }, None, Moment::default());
+    let mut machine = HealthMachine::new(WatchedApp { startup_check: probe(), ..wrapper() }, None, Moment::default());
     for (observation, is_serving) in
         [(Started, false), (Serving, true), (PortsClosed, false), (Serving, true), (Exited, false), (Serving, false)]
     {
@@ -295,7 +296,7 @@ fn a_late_check_does_not_open_the_gate_after_cmd_has_exited() {
 
 #[test]
 fn a_wrapper_is_unready_when_its_start_is_overdue_or_repeated_but_never_as_a_standby() {
-    let mut machine = Machine::new(wrapper(), None, Moment::default());
+    let mut machine = HealthMachine::new(wrapper(), None, Moment::default());
     for (second, token, observations, is_unready) in [
         (0, Some(1), vec![Started, refused()], false),
         (60, Some(1), vec![refused()], true),

@@ -6,7 +6,7 @@ use redleader_core::name::Identity;
 
 /// The reason for a handover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub(crate) enum Trigger {
     /// The app's probe fails after the app grace.
     AppUnready,
     /// The app has been missing or failing since before the election.
@@ -16,8 +16,9 @@ pub(crate) enum Cause {
     Rollout,
 }
 
-impl Cause {
-    pub(crate) const fn label(self) -> HandoverCause {
+impl Trigger {
+    /// Returns the label of the metric and the log.
+    pub(crate) const fn cause(self) -> HandoverCause {
         match self {
             Self::AppUnready | Self::AppBroken => HandoverCause::AppUnready,
             Self::Unreachable => HandoverCause::Unreachable,
@@ -31,12 +32,12 @@ impl Cause {
 pub(crate) struct Handover {
     /// The successor, unless the standbys are unknown.
     pub(crate) to: Option<Identity>,
-    pub(crate) cause: Cause,
+    pub(crate) trigger: Trigger,
 }
 
 /// An event for the log.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Event {
+pub(crate) enum HandoverEvent {
     Unreachable(AppFault),
     Reachable,
     Unconfirmed { reason: String },

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::output::Event;
+use super::output::HandoverEvent;
 use crate::backend::redis::replica_info::ReplicaInfo;
 use crate::clock::Moment;
 
@@ -31,7 +31,7 @@ impl SkippedRevisions {
     }
 
     /// Skips a revision from which the lock has returned, for twice as long as the last time.
-    pub(super) fn pause(&mut self, revision: String, now: Moment) -> Event {
+    pub(super) fn pause(&mut self, revision: String, now: Moment) -> HandoverEvent {
         self.paused.retain(|_, pause| now.since(pause.until) < MAX_PAUSE);
         let length = self.paused.get(&revision).map_or(MIN_PAUSE, |last| MAX_PAUSE.min(2 * last.length));
         self.paused.insert(revision.clone(), Pause { length, until: now + length });
@@ -40,11 +40,11 @@ impl SkippedRevisions {
             "its standby did not take the lock, so the next try is in {}: run `redleader doctor` in that pod",
             humantime::format_duration(length)
         );
-        Event::RevisionSkipped { revision, reason }
+        HandoverEvent::RevisionSkipped { revision, reason }
     }
 
     /// Takes the blocked revisions from a listing, and returns an event for each new one.
-    pub(super) fn update(&mut self, replicas: &[ReplicaInfo]) -> Vec<Event> {
+    pub(super) fn update(&mut self, replicas: &[ReplicaInfo]) -> Vec<HandoverEvent> {
         let known = std::mem::take(&mut self.blocked);
         let mut events = Vec::new();
         for replica in replicas {
@@ -60,7 +60,7 @@ impl SkippedRevisions {
     }
 }
 
-pub(super) fn blocked_by(replica: &str, revision: &str) -> Event {
+pub(super) fn blocked_by(replica: &str, revision: &str) -> HandoverEvent {
     let reason = format!("{replica} has led without entering the Service: correct the revision, or delete that pod");
-    Event::RevisionSkipped { revision: revision.to_owned(), reason }
+    HandoverEvent::RevisionSkipped { revision: revision.to_owned(), reason }
 }

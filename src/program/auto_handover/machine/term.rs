@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::input::Situation;
-use super::outage::{Confirmation, Outage};
+use super::unreachable_time::{Confirmation, UnreachableTime};
 use crate::clock::Moment;
 use crate::program::app_health::readiness::AppReadiness;
 
@@ -16,12 +16,12 @@ pub(super) struct Term {
     pub(super) served: Duration,
     /// True if the pod has been Ready in this leadership.
     pub(super) was_ready: bool,
-    pub(super) outage: Option<Outage>,
+    pub(super) unreachable: Option<UnreachableTime>,
 }
 
 impl Term {
     pub(super) const fn new(elected_at: Moment) -> Self {
-        Self { elected_at, observed_at: elected_at, served: Duration::ZERO, was_ready: false, outage: None }
+        Self { elected_at, observed_at: elected_at, served: Duration::ZERO, was_ready: false, unreachable: None }
     }
 
     pub(super) fn observe(&mut self, situation: &Situation) {
@@ -31,11 +31,11 @@ impl Term {
 
         // A drain shows that the kubelet is stopping the app. A deletion does not, because the kubelet may be dead.
         let is_unreachable = situation.exclusion().is_some() && !situation.is_draining;
-        match &mut self.outage {
-            _ if !is_unreachable => self.outage = None,
-            None => self.outage = Some(Outage::begin(situation)),
+        match &mut self.unreachable {
+            _ if !is_unreachable => self.unreachable = None,
+            None => self.unreachable = Some(UnreachableTime::begin(situation)),
             Some(_) if situation.is_waiting_for_app() => {}
-            Some(outage) => outage.advance(now.since(previous)),
+            Some(unreachable) => unreachable.advance(now.since(previous)),
         }
 
         if self.is_serving(situation) {
@@ -46,7 +46,8 @@ impl Term {
     /// Returns true if the app is ready and gets its traffic. A leader that cannot read its pod assumes the latter, so
     /// that it hands over in an upgrade that has removed its RBAC permissions.
     pub(super) fn is_serving(&self, situation: &Situation) -> bool {
-        let gets_traffic = self.outage.as_ref().is_none_or(|outage| outage.confirmation == Confirmation::Failed);
+        let gets_traffic =
+            self.unreachable.as_ref().is_none_or(|unreachable| unreachable.confirmation == Confirmation::Failed);
         situation.app.readiness == AppReadiness::Ready && gets_traffic
     }
 }

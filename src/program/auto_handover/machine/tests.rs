@@ -10,7 +10,7 @@ const HOUR: u64 = 3600;
 
 /// A machine with the default timers, and its surroundings.
 struct Replica {
-    machine: Machine,
+    machine: HandoverMachine,
     situation: Situation,
     listing: Option<Listing>,
     api: Result<(), String>,
@@ -29,7 +29,7 @@ impl Replica {
             standbys: Standbys::WithReadiness,
         };
         let mut replica = Self {
-            machine: Machine::new(rules),
+            machine: HandoverMachine::new(rules),
             situation: Situation::default(),
             listing: None,
             api: Ok(()),
@@ -60,7 +60,7 @@ impl Replica {
     }
 
     /// Runs for at most this many seconds, and returns the time and cause of a handover.
-    fn run(&mut self, seconds: u64) -> Option<(u64, Cause)> {
+    fn run(&mut self, seconds: u64) -> Option<(u64, Trigger)> {
         for second in 1..=seconds {
             self.situation.now = self.situation.now + SECOND;
             self.machine.observe(self.situation.clone());
@@ -72,10 +72,10 @@ impl Replica {
             }
 
             self.listings += 1;
-            if let Some(Handover { to, cause }) = self.machine.decide(self.listing.as_ref()) {
+            if let Some(Handover { to, trigger }) = self.machine.decide(self.listing.as_ref()) {
                 self.successor = to.map(|to| to.to_string());
                 self.see(Holder::Unknown);
-                return Some((second, cause));
+                return Some((second, trigger));
             }
         }
         None
@@ -105,12 +105,12 @@ fn other(owner: &str) -> Holder {
 #[test]
 fn a_leader_lists_and_hands_over_only_when_its_times_have_passed() {
     for (revision, led_for, readiness, expected) in [
-        (None, 0, ProbeFailed, Some((60, Cause::AppUnready))),
-        (None, 500, ProbeFailed, Some((3, Cause::AppUnready))),
+        (None, 0, ProbeFailed, Some((60, Trigger::AppUnready))),
+        (None, 500, ProbeFailed, Some((3, Trigger::AppUnready))),
         (None, 0, Ready, None),
-        (Some("old"), 0, Ready, Some((30, Cause::Rollout))),
-        (Some("old"), 500, Ready, Some((30, Cause::Rollout))),
-        (Some("old"), 1, ProbeFailed, Some((59, Cause::AppUnready))),
+        (Some("old"), 0, Ready, Some((30, Trigger::Rollout))),
+        (Some("old"), 500, Ready, Some((30, Trigger::Rollout))),
+        (Some("old"), 1, ProbeFailed, Some((59, Trigger::AppUnready))),
         (Some("old"), 1, Unconfirmed, None),
     ] {
         for (is_ending, leads, expected) in [(false, true, expected), (true, true, None), (false, false, None)] {
@@ -167,15 +167,15 @@ fn a_standby_that_is_silent_once_causes_no_handover_and_a_dead_one_prevents_none
 
     leader.elect();
     leader.detect(ProbeFailed, Finding::Unknown);
-    assert_eq!(leader.run(HOUR), Some((60, Cause::AppUnready)));
+    assert_eq!(leader.run(HOUR), Some((60, Trigger::AppUnready)));
 }
 
 #[test]
 fn a_leader_whose_app_was_broken_before_its_election_leaves_for_another_revision() {
     use Finding::{Failing, Pending, Unknown, Working};
     for (before, after, standby, expected) in [
-        (Failing, [Failing, Failing], old(), Some((2, Cause::AppBroken))),
-        (Failing, [Pending, Failing], old(), Some((2, Cause::AppBroken))),
+        (Failing, [Failing, Failing], old(), Some((2, Trigger::AppBroken))),
+        (Failing, [Pending, Failing], old(), Some((2, Trigger::AppBroken))),
         (Failing, [Failing, Failing], new(), None),
         (Failing, [Failing, Failing], unready(old()), None),
         (Failing, [Pending, Pending], old(), None),
@@ -206,21 +206,21 @@ fn the_time_before_a_rollout_accumulates_within_one_leadership() {
         assert_eq!(leader.run(2), None);
         leader.detect(Ready, Finding::Working);
     }
-    assert_eq!(leader.run(8), Some((6, Cause::Rollout)));
+    assert_eq!(leader.run(8), Some((6, Trigger::Rollout)));
 }
 
 #[test]
 fn rollouts_skip_a_revision_that_does_not_take_the_lock() {
     let mut leader = Replica::new(Some("old"), vec![new()]);
     for seconds in [30, 60, 120, 240, 480, 960, 960] {
-        assert_eq!(leader.run(HOUR), Some((seconds, Cause::Rollout)));
+        assert_eq!(leader.run(HOUR), Some((seconds, Trigger::Rollout)));
         leader.elect();
-        assert!(matches!(leader.machine.take_events()[..], [Event::RevisionSkipped { .. }]));
+        assert!(matches!(leader.machine.take_events()[..], [HandoverEvent::RevisionSkipped { .. }]));
     }
 
     leader.list(vec![new(), standby("corrected", "low-1", "corrected")]);
     for _ in 0..2 {
-        assert_eq!(leader.run(HOUR), Some((30, Cause::Rollout)));
+        assert_eq!(leader.run(HOUR), Some((30, Trigger::Rollout)));
         assert_eq!(leader.successor.as_deref(), Some("corrected"));
         leader.see(other("corrected"));
         leader.elect();

@@ -13,8 +13,8 @@ impl Replica {
 
     /// Returns the seconds until it hands over as an unreachable leader.
     fn wait(&mut self) -> Option<u64> {
-        let (seconds, cause) = self.run(HOUR)?;
-        assert_eq!(cause, Cause::Unreachable);
+        let (seconds, trigger) = self.run(HOUR)?;
+        assert_eq!(trigger, Trigger::Unreachable);
         Some(seconds)
     }
 
@@ -60,7 +60,7 @@ fn a_break_restarts_the_time_and_a_drain_ends_it_but_a_deletion_does_not() {
     assert_eq!(leader.run(14), None);
     assert!(leader.machine.fault().is_some_and(|fault| !fault.is_starting));
     leader.set_pod(None);
-    assert!(matches!(leader.machine.take_events()[..], [Event::Unreachable(_), Event::Reachable]));
+    assert!(matches!(leader.machine.take_events()[..], [HandoverEvent::Unreachable(_), HandoverEvent::Reachable]));
     assert_eq!(leader.machine.fault(), None);
 
     leader.situation.is_ending = true;
@@ -181,11 +181,11 @@ fn a_revision_stays_blocked_after_the_suspicion_has_ended() {
         };
         let mut leader = Replica::new(Some("old"), rows(&broken));
         assert_eq!(leader.run(HOUR), None);
-        assert!(matches!(leader.machine.take_events()[..], [Event::RevisionSkipped { .. }]));
+        assert!(matches!(leader.machine.take_events()[..], [HandoverEvent::RevisionSkipped { .. }]));
 
         broken.set_pod(end);
         leader.list(rows(&broken));
-        assert_eq!(leader.run(HOUR), Some((3, Cause::Rollout)));
+        assert_eq!(leader.run(HOUR), Some((3, Trigger::Rollout)));
     }
 }
 
@@ -195,12 +195,12 @@ fn a_rollout_counts_only_the_time_in_the_service_unless_the_pod_cannot_be_read()
     leader.set_pod(Some(NOT_READY));
     assert_eq!(leader.run(50), None);
     leader.set_pod(None);
-    assert_eq!(leader.run(HOUR), Some((30, Cause::Rollout)));
+    assert_eq!(leader.run(HOUR), Some((30, Trigger::Rollout)));
 
     let mut leader = Replica::new(Some("old"), vec![new()]);
     leader.set_pod(Some(NOT_READY));
     leader.api = Err("403".to_owned());
-    assert_eq!(leader.run(HOUR), Some((35, Cause::Rollout)));
+    assert_eq!(leader.run(HOUR), Some((35, Trigger::Rollout)));
 }
 
 #[test]

@@ -13,13 +13,13 @@ const API_RECOVERY: Duration = Duration::from_mins(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Confirmation {
     Awaited,
-    /// The pod was outside the Service when the outage had lasted this long.
+    /// The pod was outside the Service when the time had reached this value.
     After(Duration),
     Failed,
 }
 
 #[derive(Debug)]
-pub(super) struct Outage {
+pub(super) struct UnreachableTime {
     /// The time that counts, without pauses.
     elapsed: Duration,
     /// The value of `elapsed` at which the next request is due.
@@ -28,7 +28,7 @@ pub(super) struct Outage {
     has_api_failed: bool,
 }
 
-impl Outage {
+impl UnreachableTime {
     pub(super) fn begin(situation: &Situation) -> Self {
         // When the API server returns, the node controller may find all heartbeats stale, and mark every pod unready.
         let has_api_failed = situation.api_unavailable_at.is_some_and(|at| situation.now.since(at) < API_RECOVERY);
