@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Driver;
-use super::description::Description;
+use super::description::{Description, Profile};
 use super::event_loop::NewElection;
 use super::handle::{LoopHandle, Wake};
 use super::log::Log;
@@ -124,14 +124,8 @@ impl Election {
         });
 
         let requests = Requests::new(handle.requests.clone(), &driver.id);
-        let description = Box::new(Description {
-            identity,
-            rank,
-            zone: None,
-            revision: None,
-            started: clock::now(),
-            watch: watch.clone(),
-        });
+        let profile = Profile { identity, rank, zone: None, revision: None, started: clock::now() };
+        let description = Box::new(Description { profile, watch: watch.clone() });
         let new = NewElection { driver, description, scripts, nodes, handle: handle.clone() };
         (Self { new, handle, tick }, watch, requests)
     }
@@ -158,12 +152,12 @@ impl Election {
 
     /// Sets the zone that the replica reports to `redleader replicas`.
     pub fn set_zone(&mut self, zone: Option<&str>) {
-        self.new.description.zone = zone.map(Box::from);
+        self.new.description.profile.zone = zone.map(Box::from);
     }
 
     /// Sets the revision that the replica reports to the leader and to `redleader replicas`.
     pub fn set_revision(&mut self, revision: Option<&str>) {
-        self.new.description.revision = revision.map(Box::from);
+        self.new.description.profile.revision = revision.map(Box::from);
     }
 
     /// Drains the replica before its first lock check, so that it does not campaign.

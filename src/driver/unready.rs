@@ -16,7 +16,7 @@ pub(crate) struct Unready {
 
 impl Unready {
     /// Returns the most specific reason. A failing app also takes its pod out of the Service.
-    pub(super) fn reason(&self) -> Option<String> {
+    pub(crate) fn reason(&self) -> Option<String> {
         self.checks.as_ref().or(self.detection.as_ref()).or(self.service.as_ref()).cloned()
     }
 }

@@ -12,6 +12,7 @@ mod serving_checks;
 mod schedule;
 mod proxied_ports;
 mod detect;
+mod detection;
 mod assessment;
 mod presence;
 mod container_probes;

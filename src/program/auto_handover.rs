@@ -4,6 +4,7 @@
 //! does, so the election's safety depends on nothing here.
 
 mod machine;
+mod rules;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,10 +20,11 @@ use crate::metrics::Metrics;
 use crate::program::app_health::AppMonitor;
 use crate::program::kubernetes::ServiceView;
 use crate::random;
-use machine::{Handover, HandoverEvent, HandoverMachine, Holder, Situation};
-pub(crate) use machine::{Rules, Standbys};
+use machine::{Handover, HandoverEvent, HandoverMachine, Holder, Report, Situation};
 use redleader_core::name::Replica;
 use redleader_core::request::Request;
+pub(crate) use rules::Rules;
+use rules::Standbys;
 
 /// The longest time between two decisions, unless a request takes longer.
 const TICK: Duration = Duration::from_millis(500);
@@ -84,16 +86,9 @@ impl AutoHandover {
 
     fn situation(&mut self) -> Situation {
         let (leadership, now) = self.watch.snapshot();
-        let holder = match (leadership.belief(now), leadership.holder(now)) {
-            (Some(belief), _) if leadership.is_leading(now) => Holder::This { elected_at: belief.since },
-            (None, Some(holder)) if holder.owner.identity() != Some(self.replica.identity.as_str()) => {
-                Holder::Other(holder.owner.as_str().to_owned())
-            }
-            _ => Holder::Unknown,
-        };
         Situation {
             now,
-            holder,
+            holder: Holder::of(&leadership, &self.replica.identity, now),
             is_draining: leadership.draining,
             is_ending: self.monitor.is_ending(),
             app: self.monitor.condition(),
@@ -122,13 +117,11 @@ impl AutoHandover {
             return;
         }
 
-        let reachability = machine.reachability();
-        let campaigns_last = reachability.campaigns_last();
-        let has_changed = campaigns_last != self.watch.reachability().campaigns_last();
-        self.watch.set_reachability(reachability, machine.fault());
-        self.watch.update_unready(|unready| unready.service = machine.unready());
-        if has_changed {
-            self.monitor.campaign_last(campaigns_last).await;
+        let Report { reachability, fault, unready, campaigns_last } = machine.report();
+        self.watch.set_reachability(reachability, fault);
+        self.watch.update_unready(|reasons| reasons.service = unready);
+        if let Some(is_last) = campaigns_last {
+            self.monitor.campaign_last(is_last).await;
         }
     }
 

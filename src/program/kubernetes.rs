@@ -30,6 +30,7 @@ mod watched_pod;
 mod own_pod;
 mod selector;
 mod membership;
+mod membership_tracker;
 mod rejection;
 mod service;
 mod snapshot;

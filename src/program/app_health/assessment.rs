@@ -44,6 +44,16 @@ pub(super) enum UnreadyReason {
     Set(&'static str),
 }
 
+impl UnreadyReason {
+    pub(crate) fn apply(self, reported: &mut Option<String>) {
+        match self {
+            Self::Keep => {}
+            Self::Clear => *reported = None,
+            Self::Set(reason) => *reported = Some(reason.to_owned()),
+        }
+    }
+}
+
 /// Draws all conclusions from one detection.
 pub(super) fn assess(inputs: Inputs<'_>) -> Assessment {
     Assessment { readiness: readiness(inputs), finding: finding(inputs), unready_reason: unready_reason(inputs) }

@@ -1,12 +1,11 @@
 //! `--app-detect`: observes the app's presence, and reports it to the pod's status so that a rollout waits for it.
 
-use std::time::Duration;
-
 use tracing::{info, warn};
 
-use super::assessment::{Assessment, Inputs, UnreadyReason, assess};
+use super::assessment::{Assessment, Inputs, assess};
 use super::blocking::BlockingCall;
 use super::container_probes::{ProbeResult, RunningProbes};
+use super::detection::Detection;
 use super::machine::{Observation, ReplicaState};
 use super::monitor::AppMonitor;
 use super::presence::Presence;
@@ -22,12 +21,11 @@ pub(super) async fn watch(ready: &AppReady, monitor: &AppMonitor) {
         ready,
         ports,
         monitor,
-        startup: StartupPhase { since: clock::now(), is_over: false },
+        detection: Detection::new(ready, clock::now()),
         call: BlockingCall::default(),
         probes: None,
         logged: None,
         has_warned: false,
-        was_present: false,
     };
 
     loop {
@@ -36,18 +34,17 @@ pub(super) async fn watch(ready: &AppReady, monitor: &AppMonitor) {
     }
 }
 
-/// The state that is kept between two detections.
+/// The IO of app detection.
 struct Detector<'a> {
     ready: &'a AppReady,
     ports: &'a [u16],
     monitor: &'a AppMonitor,
-    startup: StartupPhase,
+    detection: Detection,
     call: BlockingCall,
     /// The probes, while the sidecar runs them itself.
     probes: Option<RunningProbes>,
     logged: Option<Presence>,
     has_warned: bool,
-    was_present: bool,
 }
 
 impl Detector<'_> {
@@ -57,13 +54,13 @@ impl Detector<'_> {
         let awaits_status = pod.awaits_status();
         let containers = pod.containers();
         let presence = self.read_presence(&containers).await;
-        pod.await_app(!self.startup.is_over && !matches!(presence, Presence::Unknown | Presence::KubeletProbeFailed));
+        pod.await_app(self.detection.awaits_app(presence));
 
         let probed = self.probe(presence, &containers);
         let presence = presence.with_probes(probed.as_ref());
 
         let replica = self.monitor.replica_state();
-        if self.ready.check.is_none() {
+        if self.detection.affects_election() {
             self.monitor.observe(Observation::Presence(presence)).await;
             self.log(presence, probed.as_ref(), replica);
         }
@@ -84,21 +81,14 @@ impl Detector<'_> {
 
     fn publish(&self, assessment: Assessment, now: Moment) {
         self.monitor.set_readiness(assessment.readiness, assessment.finding, now);
-
-        let reason = match assessment.unready_reason {
-            UnreadyReason::Keep => return,
-            UnreadyReason::Clear => None,
-            UnreadyReason::Set(reason) => Some(reason.to_owned()),
-        };
-        self.monitor.watch.update_unready(|unready| unready.detection = reason);
+        self.monitor.watch.update_unready(|unready| assessment.unready_reason.apply(&mut unready.detection));
     }
 
     /// Returns the presence according to the open ports and the pod's status.
     async fn read_presence(&mut self, containers: &[AppContainer]) -> Presence {
-        let has_containers = !containers.is_empty();
         let ports = self.ports.to_vec();
-        let containers = containers.to_vec();
-        let mut presence = self.call.run(move || Presence::read(&ports, &containers)).await.unwrap_or_else(|err| {
+        let copied = containers.to_vec();
+        let found = self.call.run(move || Presence::read(&ports, &copied)).await.unwrap_or_else(|err| {
             if !std::mem::replace(&mut self.has_warned, true) {
                 let reason = format!("cannot read /proc/self/net: {err}; set --app-detect to off");
                 warn!(%reason, "app not detected");
@@ -106,22 +96,12 @@ impl Detector<'_> {
             Presence::Unknown
         });
 
-        self.startup.update(presence, clock::now(), self.ready.grace);
-        if presence == Presence::Unknown && has_containers && self.startup.is_over {
-            // The containers have kept running without opening a port, so assume that the app has none.
-            presence = Presence::Present;
-        } else if presence == Presence::Unknown && !has_containers && self.was_present {
-            presence = Presence::Closed;
-        }
-        self.was_present |= presence == Presence::Present;
-        presence
+        self.detection.resolve(found, containers, clock::now())
     }
 
     /// Returns the result of the probes that the sidecar runs itself, or `None` if it runs none now.
     fn probe(&mut self, presence: Presence, containers: &[AppContainer]) -> Option<ProbeResult> {
-        let has_probes = self.ready.probes.iter().next().is_some();
-        // A closed port means a restart, after which the probes begin again. The pod's status replaces them.
-        if !has_probes || presence != Presence::Present || !containers.is_empty() {
+        if !self.detection.runs_probes(presence, containers) {
             self.probes = None;
             return None;
         }
@@ -146,52 +126,11 @@ impl Detector<'_> {
 
     /// Waits until the next detection is due, or the probes have a new result.
     async fn pause(&mut self) {
-        let interval = sleep(if self.startup.is_over { self.ready.every } else { self.ready.every / 4 });
+        let interval = sleep(self.detection.interval());
         let Some(probes) = &mut self.probes else { return interval.await };
         tokio::select! {
             () = interval => {}
             () = probes.changed() => {}
-        }
-    }
-}
-
-/// The app's startup phase. It ends when the app is present, or when its containers have run for the app grace period.
-struct StartupPhase {
-    since: Moment,
-    is_over: bool,
-}
-
-impl StartupPhase {
-    fn update(&mut self, presence: Presence, now: Moment, grace: Duration) {
-        if matches!(presence, Presence::Absent | Presence::Incomplete) {
-            *self = Self { since: now, is_over: false };
-        }
-        self.is_over |= presence == Presence::Present || now.since(self.since) >= grace;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Presence::*;
-    use super::*;
-
-    fn at(second: u64) -> Moment {
-        Moment::default() + Duration::from_secs(second)
-    }
-
-    #[test]
-    fn startup_restarts_after_a_crash_and_ends_after_the_grace_period() {
-        let mut startup = StartupPhase { since: at(0), is_over: false };
-        for (second, presence, is_over) in [
-            (50, Absent, false),
-            (100, Closed, false),
-            (110, Closed, true),
-            (111, Absent, false),
-            (112, Present, true),
-            (113, Closed, true),
-        ] {
-            startup.update(presence, at(second), Duration::from_secs(60));
-            assert_eq!(startup.is_over, is_over, "{second}");
         }
     }
 }

@@ -12,14 +12,15 @@ mod tests;
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use super::rules::{Rules, Standbys};
 use crate::app_fault::AppFault;
 use crate::backend::redis::node::subscription::listing::Listing;
 use crate::backend::redis::replica_info::{Reachability, ReplicaInfo};
 use crate::clock::{Moment, millis};
 use crate::program::app_health::readiness::{AppReadiness, Finding};
 use crate::program::kubernetes::Exclusion;
-pub(crate) use input::{Holder, Rules, Situation, Standbys};
-pub(super) use output::{Handover, HandoverEvent, Trigger};
+pub(crate) use input::{Holder, Situation};
+pub(super) use output::{Handover, HandoverEvent, Report, Trigger};
 use redleader_core::name::Identity;
 use skipped_revisions::SkippedRevisions;
 use suspicion::Suspicion;
@@ -72,6 +73,8 @@ pub(super) struct HandoverMachine {
     suspicion: Option<Suspicion>,
     history: ServiceHistory,
     skipped: SkippedRevisions,
+    /// True if the last report made this replica campaign last.
+    campaigns_last: bool,
     events: Vec<HandoverEvent>,
 }
 
@@ -88,6 +91,7 @@ impl HandoverMachine {
             suspicion: None,
             history: ServiceHistory::Untried,
             skipped: SkippedRevisions::default(),
+            campaigns_last: false,
             events: Vec::new(),
         }
     }
@@ -287,8 +291,21 @@ impl HandoverMachine {
         }
     }
 
+    /// Returns the findings for the list of replicas, the metrics and the election.
+    pub(super) fn report(&mut self) -> Report {
+        let reachability = self.reachability();
+        let is_last = reachability.campaigns_last();
+        let has_changed = std::mem::replace(&mut self.campaigns_last, is_last) != is_last;
+        Report {
+            reachability,
+            fault: self.fault(),
+            unready: self.unready(),
+            campaigns_last: has_changed.then_some(is_last),
+        }
+    }
+
     /// Returns this replica's findings for the list of replicas.
-    pub(super) fn reachability(&self) -> Reachability {
+    fn reachability(&self) -> Reachability {
         let unfit = match &self.situation.pod {
             Some(pod) if self.term.is_none() => pod.unfit.as_ref().map(Exclusion::to_string),
             Some(_) | None => None,
@@ -301,7 +318,7 @@ impl HandoverMachine {
     }
 
     /// Returns the reason why this leader is unreachable, or why this standby is suspect.
-    pub(super) fn fault(&self) -> Option<AppFault> {
+    fn fault(&self) -> Option<AppFault> {
         if self.term.is_none() {
             let fault = self.suspicion.as_ref()?.fault.clone();
             return Some(AppFault { cause: format!("in its last leadership, {}", fault.cause), ..fault });
@@ -313,7 +330,7 @@ impl HandoverMachine {
     }
 
     /// Returns the reason why this leader gets no traffic, or this standby would get none, if that is certain.
-    pub(super) fn unready(&self) -> Option<String> {
+    fn unready(&self) -> Option<String> {
         let pod = self.situation.pod.as_ref()?;
         let exclusion = pod.exclusion.as_ref()?;
         let is_shutting_down = self.situation.is_draining || *exclusion == Exclusion::Terminating;

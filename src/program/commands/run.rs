@@ -32,7 +32,7 @@ use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::driver::launch::{Election, ElectionConfig};
 use crate::metrics::Metrics;
 use crate::program::app_health::{self, AppMonitor};
-use crate::program::auto_handover::{AutoHandover, Rules, Standbys};
+use crate::program::auto_handover::{AutoHandover, Rules};
 use crate::program::commands::connect;
 use crate::program::config::{Config, Listen, ShutdownTimes};
 use crate::program::http::{self, Endpoints, Reporter};
@@ -211,26 +211,12 @@ fn start_auto_handover(
     monitor: &Arc<AppMonitor>,
     publishing: Option<&Publishing>,
 ) -> Option<JoinHandle<()>> {
-    let app = &config.watched_app;
-    let detects_app = config.app_ready.as_ref().is_some_and(|ready| ready.detect.is_some());
-    let standbys = if config.target.lease.is_some() {
-        Standbys::Unlisted
-    } else if detects_app && !app.has_command {
-        Standbys::WithReadiness
-    } else {
-        Standbys::WithoutReadiness
-    };
-    let service = publishing.and_then(Publishing::service);
-    if standbys != Standbys::WithReadiness && service.is_none() {
-        return None;
-    }
-
-    let rules = Rules { revision: config.revision.clone(), app_grace: app.grace, tolerance: app.dead_after, standbys };
+    let rules = Rules::of(config)?;
     let handover = AutoHandover {
         replica: Replica { lock: config.target.lock.clone(), identity: config.identity.clone() },
         nodes: nodes.clone(),
         monitor: Arc::clone(monitor),
-        service,
+        service: publishing.and_then(Publishing::service),
         watch: endpoints.watch.clone(),
         requests: endpoints.requests.clone(),
         metrics: endpoints.metrics.clone(),

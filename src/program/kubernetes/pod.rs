@@ -23,7 +23,7 @@ pub(super) const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-co
 /// The fields of a pod that redleader reads. The full type would add code for hundreds of unused fields.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Pod {
+pub(crate) struct Pod {
     pub(super) metadata: ObjectMeta,
     spec: PodSpec,
     status: Status,

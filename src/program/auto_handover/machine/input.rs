@@ -1,35 +1,11 @@
 //! The input of the state machine.
 
-use std::time::Duration;
-
 use crate::app_fault::AppFault;
 use crate::clock::Moment;
 use crate::program::app_health::readiness::{AppCondition, Finding};
 use crate::program::kubernetes::{Exclusion, Membership};
-
-/// The settings that the decision depends on.
-#[derive(Clone, Debug)]
-pub(crate) struct Rules {
-    /// This replica's revision. Without one, it never hands over for a rollout.
-    pub(crate) revision: Option<String>,
-    /// The time after an election in which a new failure of a probe causes no handover. An app can warm up in it, and
-    /// load that makes each leader unready moves the lock no more often.
-    pub(crate) app_grace: Duration,
-    /// The time for which a failed probe is tolerated.
-    pub(crate) tolerance: Duration,
-    pub(crate) standbys: Standbys,
-}
-
-/// The information that a leader can get about its standbys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standbys {
-    /// They are sidecars on Redis nodes that detect their apps.
-    WithReadiness,
-    /// They are listed, but never as ready, because they are wrappers or have no app detection.
-    WithoutReadiness,
-    /// A Lease has no list of replicas.
-    Unlisted,
-}
+use redleader_core::leadership::Leadership;
+use redleader_core::name::Identity;
 
 /// The holder of the lock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,6 +16,19 @@ pub(crate) enum Holder {
     Other(String),
     #[default]
     Unknown,
+}
+
+impl Holder {
+    /// Returns the holder as the replica with this identity sees it.
+    pub(crate) fn of(leadership: &Leadership, identity: &Identity, now: Moment) -> Self {
+        match (leadership.belief(now), leadership.holder(now)) {
+            (Some(belief), _) if leadership.is_leading(now) => Self::This { elected_at: belief.since },
+            (None, Some(holder)) if holder.owner.identity() != Some(identity.as_str()) => {
+                Self::Other(holder.owner.as_str().to_owned())
+            }
+            _ => Self::Unknown,
+        }
+    }
 }
 
 /// The replica's state at one time.

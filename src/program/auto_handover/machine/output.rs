@@ -1,6 +1,7 @@
 //! The output of the state machine.
 
 use crate::app_fault::AppFault;
+use crate::backend::redis::replica_info::Reachability;
 use crate::metrics::HandoverCause;
 use redleader_core::name::Identity;
 
@@ -33,6 +34,18 @@ pub(crate) struct Handover {
     /// The successor, unless the standbys are unknown.
     pub(crate) to: Option<Identity>,
     pub(crate) trigger: Trigger,
+}
+
+/// The findings about the replica's Service.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    pub(crate) reachability: Reachability,
+    /// The reason why this leader is unreachable, or why this standby is suspect.
+    pub(crate) fault: Option<AppFault>,
+    /// The reason why this leader gets no traffic, or this standby would get none, if that is certain.
+    pub(crate) unready: Option<String>,
+    /// The order of campaigning, if it has changed since the last report.
+    pub(crate) campaigns_last: Option<bool>,
 }
 
 /// An event for the log.

@@ -9,6 +9,7 @@ use redleader_core::leadership::{Leadership, NodeView, Vote};
 
 use crate::app_fault::AppFault;
 use crate::clock::Moment;
+use crate::driver::description::not_campaigning;
 use crate::driver::history::Change;
 use crate::metrics::proxy::{Outcome, ProxyMetrics};
 use crate::program::http::endpoints::Endpoints;
@@ -94,7 +95,7 @@ impl<'a> Sections<'a> {
         let watch = &self.endpoints.watch;
         let unready = watch.unready();
 
-        let may_campaign = watch.not_campaigning(leadership, self.now).is_none();
+        let may_campaign = not_campaigning(leadership, watch.stand_back(), self.now).is_none();
         let can_win = may_campaign && self.reaches_quorum() && self.voters() >= leadership.quorum;
         let role = match (leadership.belief(self.now), &unready) {
             (Some(_), None) => badge("good", "Holds the lock"),
