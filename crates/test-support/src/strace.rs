@@ -41,12 +41,10 @@ pub fn block_thread(thread: u32, duration: Duration) -> Process {
     tracer
 }
 
-/// Prints the files that a process opens. Unless `has_sock_diag`, it cannot create sockets, which includes netlink's.
-pub fn trace_detection(pid: u32, has_sock_diag: bool) -> Process {
+/// Prints the files and sockets that a process opens. With an `error`, creating any socket fails, even netlink's.
+pub fn trace_detection(pid: u32, error: Option<&str>) -> Process {
     let mut strace = Command::new("strace");
     strace.args(["-f", "--trace=openat,socket", "-p", &pid.to_string()]);
-    if !has_sock_diag {
-        strace.arg("--inject=socket:error=EAFNOSUPPORT");
-    }
+    strace.args(error.map(|error| format!("--inject=socket:error={error}")));
     Process::start("strace", strace)
 }

@@ -8,12 +8,29 @@ mod procfs;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fs, io};
 
-use tracing::debug;
+use rustix::io::Errno;
+use tracing::{debug, info};
 
 pub(super) use table::Listener;
 use table::Table;
+
+/// The errors with which a kernel or a sandbox rejects sock_diag for the life of the process. gVisor lacks it, a
+/// protocol's module may be missing, and seccomp or a security module may forbid it.
+const LASTING_ERRORS: [Errno; 7] = [
+    Errno::PERM,
+    Errno::ACCESS,
+    Errno::NOENT,
+    Errno::NOSYS,
+    Errno::AFNOSUPPORT,
+    Errno::PROTONOSUPPORT,
+    Errno::OPNOTSUPP,
+];
+
+/// True for each table of [`Table::ALL`] that has had such an error. Each further try could add to an audit log.
+static IS_REJECTED: [AtomicBool; Table::ALL.len()] = [const { AtomicBool::new(false) }; Table::ALL.len()];
 
 /// Returns the ports that other processes listen on, and stops reading as soon as they satisfy `is_enough`.
 ///
@@ -71,14 +88,22 @@ fn listeners_in(table: Table) -> io::Result<impl Iterator<Item = io::Result<List
 
 /// Returns a table's listeners, and `None` for each other socket that had to be read.
 fn sockets(table: Table) -> io::Result<Box<dyn Iterator<Item = io::Result<Option<Listener>>>>> {
-    match sock_diag::listeners(table) {
-        Ok(listeners) => Ok(Box::new(listeners.into_iter().map(|listener| Ok(Some(listener))))),
-        // gVisor lacks sock_diag, and a sandbox or a security module may forbid it.
-        Err(err) => {
-            debug!(%err, "cannot use sock_diag: reading /proc/self/net");
-            Ok(Box::new(procfs::sockets(table)?))
+    let is_rejected = &IS_REJECTED[table.index()];
+    if !is_rejected.load(Ordering::Relaxed) {
+        match sock_diag::listeners(table) {
+            Ok(listeners) => return Ok(Box::new(listeners.into_iter().map(|listener| Ok(Some(listener))))),
+            Err(err) if !is_lasting(&err) => debug!(%err, "sock_diag failed: reading /proc/self/net"),
+            // Another thread may have met the same error.
+            Err(_) if is_rejected.swap(true, Ordering::Relaxed) => {}
+            Err(err) => info!(kind = table.name(), reason = %err, "cannot use sock_diag: reading /proc/self/net"),
         }
     }
+
+    Ok(Box::new(procfs::sockets(table)?))
+}
+
+fn is_lasting(err: &io::Error) -> bool {
+    Errno::from_io_error(err).is_some_and(|errno| LASTING_ERRORS.contains(&errno))
 }
 
 #[cfg(test)]

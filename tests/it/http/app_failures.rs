@@ -226,7 +226,7 @@ fn a_listener_after_a_connection_in_the_socket_table_is_found_with_strace_as_roo
     let replica = after_setup(options, &format!("exec unshare --mount sh -c '{mount}' \"$PROGRAM\" \"$@\"")).start();
     replica.wait_for_message("app not detected", 1, PATIENCE);
 
-    let _tracer = test_support::strace::trace_detection(replica.pid(), false);
+    let _tracer = test_support::strace::trace_detection(replica.pid(), Some("EAFNOSUPPORT"));
     replica.wait_for_message("app detected", 1, PATIENCE);
 }
 

@@ -4,16 +4,14 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::net::SocketAddr;
 
-use super::table::{Listener, Protocol, Table};
+use super::table::{Listener, Table};
 
 /// The read buffer size, about one line. The kernel scans until the buffer is full, so a larger buffer is slower.
 const BUFFER: usize = 128;
 
 /// Returns the table's sockets as they are read, with `None` for each that does not listen.
 pub(super) fn sockets(table: Table) -> io::Result<impl Iterator<Item = io::Result<Option<Listener>>>> {
-    let protocol = if table.protocol == Protocol::Tcp { "tcp" } else { "udp" };
-    let family = if table.is_ipv6 { "6" } else { "" };
-    let file = match File::open(format!("/proc/self/net/{protocol}{family}")) {
+    let file = match File::open(format!("/proc/self/net/{}", table.name())) {
         // The kernel has no IPv6 support.
         Err(err) if err.kind() == io::ErrorKind::NotFound && table.is_ipv6 => None,
         file => Some(file?),

@@ -23,6 +23,16 @@ impl Table {
     const UDP6: Self = Self { protocol: Protocol::Udp, is_ipv6: true };
     pub(super) const ALL: [Self; 4] = [Self::TCP, Self::TCP6, Self::UDP, Self::UDP6];
 
+    /// Returns the position in [`Self::ALL`].
+    pub(super) fn index(self) -> usize {
+        2 * usize::from(self.protocol == Protocol::Udp) + usize::from(self.is_ipv6)
+    }
+
+    /// Returns the name of the table's file in `/proc/self/net`.
+    pub(super) fn name(self) -> &'static str {
+        ["tcp", "tcp6", "udp", "udp6"][self.index()]
+    }
+
     /// Returns the state of a socket that waits for clients: `TCP_LISTEN`, or `TCP_CLOSE` for unconnected UDP.
     pub(super) const fn listening_state(self) -> u8 {
         match self.protocol {

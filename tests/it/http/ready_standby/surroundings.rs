@@ -24,22 +24,25 @@ fn a_leader_hands_over_although_the_name_of_its_redis_node_no_longer_resolves_as
 
 #[test]
 #[ignore = "needs root: make test"]
-fn detection_reads_the_tcp_table_only_if_sock_diag_fails_with_strace_as_root() {
+fn detection_reads_the_tcp_table_only_if_sock_diag_fails_and_remembers_a_lasting_error_with_strace_as_root() {
     let nodes = Servers::start(1);
-    for has_sock_diag in [true, false] {
+    for (error, is_lasting) in [(None, false), (Some("EACCES"), true), (Some("ENOBUFS"), false)] {
         let app = TcpListener::bind("127.0.0.1:0").unwrap();
         let detect = format!("--app-detect={}", app.local_addr().unwrap().port());
         let options = ReplicaOptions::new("detected", "a", &nodes.urls());
         let replica = options.args([&detect, "--app-ready-every=100ms"]).start();
         replica.wait_for_message("app detected", 1, SLOW);
 
-        let tracer = trace_detection(replica.pid(), has_sock_diag);
+        let tracer = trace_detection(replica.pid(), error);
         let opened = |path: &str| tracer.stderr().iter().filter(|line| line.text.contains(path)).count();
-        wait_until("three detections have begun", SLOW, || opened("/proc/self/fd") >= 3);
-        assert_eq!(opened("/proc/self/net/tcp") == 0, has_sock_diag);
+        wait_until("four detections have begun", SLOW, || opened("/proc/self/fd") >= 4);
+        assert_eq!(opened("/proc/self/net/tcp") == 0, error.is_none());
+        assert_eq!(opened("AF_NETLINK") == 1, is_lasting, "{error:?}");
         assert!(replica.logged("app not detected").is_empty());
 
         drop(app);
         replica.wait_for_message("app not detected", 1, SLOW);
+        let logged = replica.logged("cannot use sock_diag: reading /proc/self/net");
+        assert_eq!(logged.iter().filter(|line| line.text("kind") == "tcp").count(), usize::from(is_lasting));
     }
 }
