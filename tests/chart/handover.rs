@@ -6,6 +6,7 @@ use crate::compatibility::{MAIN, OWN};
 use crate::probes::{env, render, variable};
 
 const READINESS: &str = "REDLEADER_APP_READINESS_PROBE";
+const SELECTOR: &str = "REDLEADER_KUBE_SERVICE_SELECTOR";
 
 /// Renders a sidecar in mode `readiness` with these further values.
 fn sidecar(chart: &str, more: &[&Value]) -> Result<String, String> {
@@ -123,7 +124,6 @@ fn a_sidecar_that_reads_its_pod_accepts_any_probe_and_container() {
 #[test]
 #[ignore = "needs Helm"]
 fn replicas_that_read_their_pods_get_the_selector_of_the_service() {
-    const SELECTOR: &str = "REDLEADER_KUBE_SERVICE_SELECTOR";
     const WARNING: &str = "--set publish.label=true";
     let label = json!({"mode": "label"});
     for (values, is_set) in [
@@ -138,7 +138,7 @@ fn replicas_that_read_their_pods_get_the_selector_of_the_service() {
     ] {
         let output = sidecar(MAIN, &[&label, &values]).unwrap();
         let expected = is_set.then(|| selector_of_service(&output));
-        assert_eq!(variable(&output, SELECTOR), json!(expected), "{values}");
+        assert_eq!(selector_in_pod(&output), expected, "{values}");
         assert!(!output.contains(WARNING), "{values}");
     }
 
@@ -149,9 +149,43 @@ fn replicas_that_read_their_pods_get_the_selector_of_the_service() {
     assert_eq!(variable(&sidecar(OWN, &[&label, &env(SELECTOR, "app=web")]).unwrap(), SELECTOR), "app=web");
 }
 
+#[test]
+#[ignore = "needs Helm"]
+fn the_selector_follows_labels_that_change_after_the_rendering() {
+    let output = sidecar(MAIN, &[&json!({"mode": "label"})]).unwrap();
+    let renamed = output.replace("app.kubernetes.io/component: replica", "app.kubernetes.io/component: shop");
+
+    assert!(selector_of_service(&renamed).contains("component=shop"));
+    assert_eq!(selector_in_pod(&renamed), Some(selector_of_service(&renamed)));
+}
+
+/// Returns the object from this template.
+fn object(output: &str, template: &str) -> Value {
+    let document = output.split("\n---\n").find(|document| document.contains(template)).unwrap();
+    redleader::program::inject::objects(document).unwrap().remove(0)
+}
+
+/// Returns the selector after the kubelet has expanded its references to the pod's labels.
+fn selector_in_pod(output: &str) -> Option<String> {
+    let template = &object(output, "templates/deployment.yaml")["spec"]["template"];
+    let containers = ["initContainers", "containers"].map(|field| &template["spec"][field]);
+    let containers = containers.into_iter().filter_map(Value::as_array).flatten();
+    let env = Vec::from_iter(containers.filter_map(|container| container["env"].as_array()).flatten());
+
+    let position = env.iter().position(|variable| variable["name"] == SELECTOR)?;
+    let mut selector = env[position]["value"].as_str().unwrap().to_owned();
+    // Only earlier environment variables are expanded.
+    for variable in &env[..position] {
+        let path = variable["valueFrom"]["fieldRef"]["fieldPath"].as_str().unwrap_or_default();
+        let Some(key) = path.strip_prefix("metadata.labels['") else { continue };
+        let value = template["metadata"]["labels"][key.trim_end_matches("']")].as_str().unwrap();
+        selector = selector.replace(&format!("$({})", variable["name"].as_str().unwrap()), value);
+    }
+    Some(selector)
+}
+
 fn selector_of_service(output: &str) -> String {
-    let document = output.split("\n---\n").find(|document| document.contains("templates/service.yaml")).unwrap();
-    let service = redleader::program::inject::objects(document).unwrap().remove(0);
+    let service = object(output, "templates/service.yaml");
     let labels = service["spec"]["selector"].as_object().unwrap().iter();
     let mut labels = Vec::from_iter(labels.map(|(key, value)| format!("{key}={}", value.as_str().unwrap())));
     labels.sort();

@@ -197,6 +197,7 @@ fn the_additions_are_those_of_the_chart() {
             && name != "REDLEADER_PROXY_FORWARDED_FOR"
             // The Service of an injected app selects all replicas, whose proxies forward to the leader.
             && name != "REDLEADER_KUBE_SERVICE_SELECTOR"
+            && !name.starts_with("POD_SELECTOR_LABEL_")
             && only_in_chart.iter().all(|(own, _)| name != format!("REDLEADER_{own}"))
     };
     for field in ["env", "ports", "volumeMounts"] {

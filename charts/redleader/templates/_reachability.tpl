@@ -10,20 +10,16 @@
   {{- end -}}
 {{- end -}}
 
-{{/* Returns the value of `--kube-service-selector`, or nothing. Both publishers have its RBAC permissions. */}}
-{{- define "redleader.serviceSelector" -}}
+{{/*
+Returns the environment variables for `--kube-service-selector`, or nothing. Both publishers have its RBAC permissions.
+*/}}
+{{- define "redleader.ownServiceSelectorEnv" -}}
   {{- $readsPod := or (include "redleader.publishesLabel" .) (include "redleader.publishesCondition" .) -}}
   {{- if and $readsPod (include "redleader.canCheckService" .) -}}
-    {{- $labels := list -}}
-    {{- range $key, $value := include "redleader.selectorLabels" . | fromYaml -}}
-      {{- $labels = append $labels (print $key "=" $value) -}}
-    {{- end -}}
-
+    {{- $labels := include "redleader.selectorLabels" . | fromYaml -}}
     {{- /* The Service keeps the role for one upgrade longer, but the flag would then expect Ready standbys. */ -}}
-    {{- if eq (include "redleader.mode" .) "label" -}}
-      {{- $labels = append $labels "redleader.dev/role=leader" -}}
-    {{- end -}}
-    {{- join "," $labels -}}
+    {{- $selectsRole := eq (include "redleader.mode" .) "label" -}}
+    {{- include "redleader.serviceSelectorEnv" (dict "labels" $labels "selectsRole" $selectsRole) -}}
   {{- end -}}
 {{- end -}}
 

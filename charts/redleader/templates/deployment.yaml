@@ -14,9 +14,8 @@
 {{- /* The library cannot know the Service, so it gets the selector in extraEnv, where a later entry wins. */ -}}
 {{- $replica := omit . "Values" -}}
 {{- $_ := set $replica "Values" (deepCopy .Values) -}}
-{{- with include "redleader.serviceSelector" . -}}
-  {{- $variable := dict "name" "REDLEADER_KUBE_SERVICE_SELECTOR" "value" . -}}
-  {{- $_ := set $replica.Values "extraEnv" (prepend ($.Values.extraEnv | default list) $variable) -}}
+{{- with include "redleader.ownServiceSelectorEnv" . -}}
+  {{- $_ := set $replica.Values "extraEnv" (concat (fromYamlArray .) ($.Values.extraEnv | default list)) -}}
 {{- end -}}
 
 apiVersion: apps/v1

@@ -15,15 +15,9 @@ The library cannot read your templates, so this tells it about your names, your 
   {{- /* With the Service's selector, a leader that gets no traffic hands over. The label lets it read its pod. */ -}}
   {{- $_ := set $values "publish" (merge (dict "label" true) ($values.publish | default dict)) -}}
   {{- $labels := include "my-app.selectorLabels" . | fromYaml -}}
-  {{- $selector := list -}}
-  {{- range $key, $value := $labels -}}
-    {{- $selector = append $selector (print $key "=" $value) -}}
-  {{- end -}}
-  {{- if eq (required "set redleader.mode to label or readiness" $values.mode) "label" -}}
-    {{- $selector = append $selector "redleader.dev/role=leader" -}}
-  {{- end -}}
-  {{- $variable := dict "name" "REDLEADER_KUBE_SERVICE_SELECTOR" "value" (join "," $selector) -}}
-  {{- $_ := set $values "extraEnv" (prepend ($values.extraEnv | default list) $variable) -}}
+  {{- $selectsRole := eq (required "set redleader.mode to label or readiness" $values.mode) "label" -}}
+  {{- $selector := include "redleader.serviceSelectorEnv" (dict "labels" $labels "selectsRole" $selectsRole) -}}
+  {{- $_ := set $values "extraEnv" (concat (fromYamlArray $selector) ($values.extraEnv | default list)) -}}
 
   {{- $_ := set . "SelectorLabels" $labels -}}
   {{- $_ := set . "Values" $values -}}
