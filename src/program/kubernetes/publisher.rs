@@ -18,7 +18,7 @@ use crate::api_server::failure::Failure;
 use crate::backoff::{Backoff, sleep, spread};
 use crate::clock::{self, Moment};
 use crate::metrics::PublisherMetrics;
-use crate::metrics::publishing::Code;
+use crate::metrics::publishing::{Code, Target};
 
 /// The inputs shared by all publishers.
 #[derive(Clone, Debug)]
@@ -213,7 +213,7 @@ impl RetryState {
         // `Api` warns about a rejected token once for all publishers.
         let is_unusual = !is_usual && failure.code != Code::Unauthorized;
         if self.warned_of != Some(failure.code) && is_unusual {
-            warn!(kind, reason = %failure, "cannot publish; retrying");
+            warn!(kind, reason = %failure, hint = hint(self.metrics.target(), failure), "cannot publish; retrying");
             self.warned_of = Some(failure.code);
         } else {
             debug!(kind, reason = %failure, "cannot publish; retrying");
@@ -221,6 +221,17 @@ impl RetryState {
         self.failures = self.failures.saturating_add(1);
         pause(&mut self.backoff, failure)
     }
+}
+
+/// Returns the advice for a patch of a pod that has timed out. The server's own timeout is as long as the client's, so
+/// it may answer 504 first. Longer timeouts would let a late write label a former leader.
+fn hint(target: Target, failure: &Failure) -> Option<&'static str> {
+    let is_on_pod = !matches!(target, Target::Lease | Target::Event);
+    let may_be_timeout = matches!(failure.code, Code::Timeout | Code::Server);
+    (is_on_pod && may_be_timeout).then_some(
+        "if the API server works, look for a slow admission webhook on pods, and exempt these pods from it: a patch \
+         must be admitted within 5 s",
+    )
 }
 
 fn pause(backoff: &mut Backoff, failure: &Failure) -> Duration {

@@ -61,6 +61,9 @@ impl SkippedRevisions {
 }
 
 pub(super) fn blocked_by(replica: &str, revision: &str) -> HandoverEvent {
-    let reason = format!("{replica} has led without entering the Service: correct the revision, or delete that pod");
+    let reason = format!(
+        "{replica} has led without entering the Service: if a readiness gate needs longer, raise --app-grace; \
+         otherwise correct the revision, or delete that pod"
+    );
     HandoverEvent::RevisionSkipped { revision: revision.to_owned(), reason }
 }

@@ -11,6 +11,10 @@ use crate::program::output::exit::ExitCode;
 use crate::program::output::lines::Lines;
 use redleader_core::name::Identity;
 
+/// The advice after a replica has won again. A suspect standby campaigns even later than one that has resigned.
+const NAME_THE_SUCCESSOR: &str =
+    "a standby goes last after a fault, which may be over by now: choose it with `redleader resign --to IDENTITY`";
+
 /// Describes the end of the wait. `accepted` is the replica's answer to the request, and `held_lock` is false for a
 /// standby.
 pub(super) async fn describe(config: ResignConfig, accepted: String, held_lock: bool, end: End) -> CommandOutput {
@@ -30,6 +34,9 @@ pub(super) async fn describe(config: ResignConfig, accepted: String, held_lock: 
     sentences.extend(end.sentence(to.as_ref(), &failed));
     sentences.extend(app_fault.map(|fault| format!("the leader does not serve yet: {fault}")));
     sentences.extend(failed.iter().map(|ReplicaFault { identity, fault }| format!("{identity}: {fault}")));
+    if to.is_none() && next.is_some_and(|next| next.leading) {
+        sentences.push(NAME_THE_SUCCESSOR.to_owned());
+    }
     if output == Output::Text {
         return CommandOutput::result(code, Lines::from_iter(sentences));
     }
