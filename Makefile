@@ -2,7 +2,7 @@
 SCALE ?= ci
 export SCALE
 
-.PHONY: help demo check charts test-redis test e2e dashboards release arm64 bench profile soak sim mutants planted-bugs sim-mutants model faults fuzz
+.PHONY: help demo check charts test-redis test e2e dashboards release arm64 bench profile soak sim sim-handovers mutants planted-bugs sim-mutants model faults fuzz
 
 help:
 	@echo "make demo      Show an election, a handover and failovers with three local Redis nodes"
@@ -20,6 +20,7 @@ help:
 	@echo "make profile   Show the instructions per function for a round of extends and for /readyz"
 	@echo
 	@echo "make sim       Run the simulator; SECONDS=600 sets the duration, SEED=7 replays one history"
+	@echo "make sim-handovers  Simulate when a leader gives way; SECONDS=1200 sets the duration, SEED=7 prints one timeline"
 	@echo "make mutants   Check that the simulator detects every mutant; PLANT=NoQuarantine selects one"
 	@echo "make model     Run the model checker"
 	@echo "make faults    Inject random faults into real processes; SEED=7 replays one schedule, BASE=7 a whole run"
@@ -69,6 +70,13 @@ soak:
 # SECONDS, SEED, SEEDS, FIRST and LINES are read from the environment. Each test runs for SECONDS, so all start at once.
 sim:
 	@cargo test -p redleader-core --profile sim --test sim histories -- --nocapture --test-threads=16
+
+# SECONDS, SEED and FIRST are read from the environment. Only the simulated crates are optimised, so the dependencies
+# are not compiled again.
+sim-handovers: OPTIMISED = redleader redleader-core test-model
+sim-handovers:
+	@cargo test -p redleader --lib $(OPTIMISED:%=--config=profile.dev.package.%.opt-level=2) \
+		simulation::tests::seeded_histories -- --nocapture
 
 # PLANT is read from the environment. `planted-bugs` and `sim-mutants` are aliases.
 mutants planted-bugs sim-mutants:

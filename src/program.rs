@@ -11,4 +11,6 @@ pub mod kubernetes;
 pub mod leadership_file;
 pub mod output;
 pub mod proxy;
+#[cfg(test)]
+mod simulation;
 pub mod supervisor;

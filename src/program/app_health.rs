@@ -4,18 +4,18 @@
 //! decides what follows from a check. The checks run on the main thread instead of the election's thread, and each
 //! has a timeout. A hung app or check therefore delays no extend.
 
-mod machine;
+pub(crate) mod machine;
 mod monitor;
-mod cause;
+pub(crate) mod cause;
 mod leader_checks;
 mod serving_checks;
 mod schedule;
 mod proxied_ports;
 mod detect;
-mod detection;
-mod assessment;
-mod presence;
-mod container_probes;
+pub(crate) mod detection;
+pub(crate) mod assessment;
+pub(crate) mod presence;
+pub(crate) mod container_probes;
 pub(crate) mod readiness;
 mod sockets;
 mod settings;

@@ -3,7 +3,7 @@
 //! The `machine` decides. This module reads the pod and lists the replicas for it, and resigns as `redleader resign`
 //! does, so the election's safety depends on nothing here.
 
-mod machine;
+pub(crate) mod machine;
 mod rules;
 
 use std::sync::Arc;
@@ -86,14 +86,17 @@ impl AutoHandover {
 
     fn situation(&mut self) -> Situation {
         let (leadership, now) = self.watch.snapshot();
+        let holder = Holder::of(&leadership, &self.replica.identity, now);
+        let token = holder.own_token();
         Situation {
             now,
-            holder: Holder::of(&leadership, &self.replica.identity, now),
+            holder,
             is_draining: leadership.draining,
             is_ending: self.monitor.is_ending(),
             app: self.monitor.condition(),
             has_app_fault: self.monitor.has_fault(),
             pod: self.service.as_mut().and_then(|service| service.membership(now)),
+            unpublished: self.service.as_mut().and_then(|service| service.unpublished(token)),
             api_unavailable_at: self.service.as_ref().and_then(ServiceView::api_unavailable_at),
         }
     }

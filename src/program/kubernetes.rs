@@ -25,13 +25,13 @@ use redleader_core::name::Replica;
 mod settings;
 mod routing;
 mod containers;
-mod pod;
+pub(crate) mod pod;
 mod watched_pod;
 mod own_pod;
 mod selector;
 mod membership;
-mod membership_tracker;
-mod rejection;
+pub(crate) mod membership_tracker;
+pub(crate) mod last_reply;
 mod service;
 mod snapshot;
 mod publisher;
@@ -48,7 +48,7 @@ pub mod rbac;
 
 pub use containers::AppContainer;
 pub use first_label::FirstLabel;
-pub(crate) use membership::{Exclusion, Membership};
+pub(crate) use membership::{Exclusion, Membership, Publication};
 pub use own_pod::OwnPod;
 pub use routing::Routing;
 pub use selector::Selector;
@@ -60,10 +60,11 @@ pub use workload::{Workload, WorkloadKind};
 use condition::Condition;
 use deletion_cost::DeletionCost;
 use label::Label;
+use last_reply::SharedReply;
 use lease_mirror::LeaseMirror;
+use membership_tracker::MembershipTracker;
 use predecessor::Predecessor;
 use publisher::{PublisherContext, keep_published};
-use rejection::Rejection;
 use snapshot::Snapshot;
 use watched_pod::WatchedPod;
 
@@ -102,11 +103,10 @@ impl Publishing {
         let routing = settings.label.then(Routing::unknown);
         let context = PublisherContext { api: Arc::clone(&api), pod: settings.pod.clone(), snapshots, own_pod };
 
-        let label_rejection = Rejection::default();
+        let label_reply = SharedReply::default();
         let condition = Condition::default();
-        let service = settings.service_selector.clone().map(|selector| {
-            ServiceView::new(selector, Arc::clone(&pod), label_rejection.clone(), condition.rejection.clone())
-        });
+        let service = MembershipTracker::of(settings)
+            .map(|tracker| ServiceView::new(tracker, Arc::clone(&pod), label_reply.clone(), condition.reply.clone()));
 
         let mut publishers = JoinSet::new();
         let timer = BootTimer::new().map_err(|err| ConnectError::Timer(err.into()))?;
@@ -114,7 +114,7 @@ impl Publishing {
 
         let metrics_of = |target| metrics.publisher(target);
         if let Some(routing) = &routing {
-            let label = Label { routing: routing.clone(), rejection: label_rejection };
+            let label = Label { routing: routing.clone(), reply: label_reply };
             publishers.spawn(keep_published(label, context.clone(), metrics_of(Target::Label)));
         }
         if settings.condition {

@@ -48,6 +48,9 @@ pub struct Reachability {
     pub suspect_for_ms: Option<u64>,
     /// True if no rollout may hand over to this replica's revision.
     pub blocks_rollout: bool,
+    /// The Kubernetes node of the replica's pod, if it is known.
+    #[cfg_attr(feature = "program", serde(skip))]
+    pub kubernetes_node: Option<String>,
 }
 
 impl Reachability {
@@ -85,7 +88,7 @@ impl ReplicaInfo {
     pub fn parse(line: &str) -> Option<Self> {
         let mut fields = line.split('\t');
         let optional = |field: &str| (!field.is_empty()).then(|| field.to_owned());
-        Some(Self {
+        let mut row = Self {
             identity: optional(fields.next()?)?,
             role: fields.next()?.to_owned(),
             priority: fields.next()?.to_owned(),
@@ -101,9 +104,12 @@ impl ReplicaInfo {
                 unfit: fields.next().and_then(optional),
                 suspect_for_ms: fields.next().and_then(|field| field.parse().ok()),
                 blocks_rollout: fields.next() == Some("true"),
+                kubernetes_node: None,
             },
             unready: fields.next().and_then(optional),
-        })
+        };
+        row.reachability.kubernetes_node = fields.next().and_then(optional);
+        Some(row)
     }
 
     /// Returns true for a standby that campaigns, and is not known to be unfit or unready.
@@ -150,12 +156,13 @@ impl Display for ReplicaInfo {
 
         write!(f, "\t{}\t{}", self.ready, self.revision.as_deref().unwrap_or_default())?;
 
-        let Reachability { unfit, suspect_for_ms, blocks_rollout } = &self.reachability;
+        let Reachability { unfit, suspect_for_ms, blocks_rollout, kubernetes_node } = &self.reachability;
         let unfit = as_field(unfit.as_deref().unwrap_or_default());
         let suspect_for_ms = suspect_for_ms.map(|ms| ms.to_string()).unwrap_or_default();
         write!(f, "\t{unfit}\t{suspect_for_ms}\t{blocks_rollout}")?;
 
-        write!(f, "\t{}", as_field(self.unready.as_deref().unwrap_or_default()))
+        write!(f, "\t{}", as_field(self.unready.as_deref().unwrap_or_default()))?;
+        write!(f, "\t{}", as_field(kubernetes_node.as_deref().unwrap_or_default()))
     }
 }
 
@@ -189,10 +196,22 @@ mod tests {
         let old = ReplicaInfo::parse(&row).unwrap();
         assert_eq!(old.reachability, Reachability::default());
 
-        let reachability = Reachability { unfit: Some("gone".into()), suspect_for_ms: Some(0), blocks_rollout: true };
+        let reachability = Reachability {
+            unfit: Some("gone".into()),
+            suspect_for_ms: Some(0),
+            blocks_rollout: true,
+            kubernetes_node: Some("node-1".into()),
+        };
         let replica = ReplicaInfo { reachability, unready: Some("closed".into()), ..old };
-        assert_eq!(replica.to_string(), format!("{row}\tgone\t0\ttrue\tclosed"));
+        assert_eq!(replica.to_string(), format!("{row}\tgone\t0\ttrue\tclosed\tnode-1"));
         assert_eq!(ReplicaInfo::parse(&replica.to_string()), Some(replica));
+    }
+
+    #[test]
+    fn a_row_of_0_9_0_has_no_kubernetes_node() {
+        let replica = ReplicaInfo::parse(&format!("{OLD_ROW}\t\t\t\t\t\ttrue\t7d9\t\t\tfalse\tclosed")).unwrap();
+        assert_eq!(replica.unready.as_deref(), Some("closed"));
+        assert_eq!(replica.reachability, Reachability::default());
     }
 
     #[test]

@@ -6,39 +6,39 @@ use super::readiness::{AppReadiness, Finding};
 
 /// The facts that one detection has collected.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Inputs<'a> {
+pub(crate) struct Inputs<'a> {
     /// The presence after [`Presence::with_probes`]. The state machine gets it first, and decides about campaigning.
-    pub(super) presence: Presence,
+    pub(crate) presence: Presence,
     /// The result of the probes that the sidecar runs itself, or `None` if it runs none now.
-    pub(super) probed: Option<&'a ProbeResult>,
+    pub(crate) probed: Option<&'a ProbeResult>,
     /// True if the pod is watched, but its status had not arrived when the detection began.
-    pub(super) awaits_status: bool,
-    pub(super) is_leading: bool,
+    pub(crate) awaits_status: bool,
+    pub(crate) is_leading: bool,
     /// True if the replica is draining, or its pod is terminating.
-    pub(super) is_ending: bool,
+    pub(crate) is_ending: bool,
     /// True if `--app-ready` is set.
-    pub(super) has_health_check: bool,
+    pub(crate) has_health_check: bool,
     /// True if the election counts the app as healthy.
-    pub(super) is_healthy: bool,
+    pub(crate) is_healthy: bool,
     /// True if a native sidecar, such as a service mesh proxy, keeps the pod from being Ready.
-    pub(super) has_unready_sidecar: bool,
+    pub(crate) has_unready_sidecar: bool,
 }
 
 /// The conclusions from one detection.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Assessment {
+pub(crate) struct Assessment {
     /// The app's ability to serve at once. `auto_handover` uses it on this replica and, through the list of replicas,
     /// on a leader that chooses its successor.
-    pub(super) readiness: AppReadiness,
+    pub(crate) readiness: AppReadiness,
     /// The evidence of an outage. `auto_handover` uses it to tell whether this replica's app fails, and since when.
-    pub(super) finding: Finding,
+    pub(crate) finding: Finding,
     /// The reason why the app cannot serve. The list of replicas, the status page and the metrics use it.
-    pub(super) unready_reason: UnreadyReason,
+    pub(crate) unready_reason: UnreadyReason,
 }
 
 /// An update of the reported reason why the app cannot serve.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum UnreadyReason {
+pub(crate) enum UnreadyReason {
     Keep,
     Clear,
     Set(&'static str),
@@ -55,7 +55,7 @@ impl UnreadyReason {
 }
 
 /// Draws all conclusions from one detection.
-pub(super) fn assess(inputs: Inputs<'_>) -> Assessment {
+pub(crate) fn assess(inputs: Inputs<'_>) -> Assessment {
     Assessment { readiness: readiness(inputs), finding: finding(inputs), unready_reason: unready_reason(inputs) }
 }
 
@@ -89,14 +89,9 @@ const fn finding(inputs: Inputs<'_>) -> Finding {
         (_, Some(ProbeResult::Passed { kubelet_agrees: false })) => Finding::AwaitsKubelet,
         (Presence::Present, _) => Finding::Working,
         (Presence::Unknown, _) => Finding::Unknown,
-        (
-            Presence::Absent
-            | Presence::Incomplete
-            | Presence::Closed
-            | Presence::KubeletProbeFailed
-            | Presence::OwnProbeFailed,
-            _,
-        ) => Finding::Failing,
+        (Presence::Absent | Presence::Incomplete | Presence::Closed, _) => Finding::Missing,
+        (Presence::KubeletProbeFailed, _) => Finding::KubeletProbeFailed,
+        (Presence::OwnProbeFailed, _) => Finding::OwnProbeFailed,
     }
 }
 
@@ -127,7 +122,7 @@ fn unready_reason(inputs: Inputs<'_>) -> UnreadyReason {
 #[cfg(test)]
 mod tests {
     use super::AppReadiness::{ProbeFailed, Ready, Unconfirmed};
-    use super::Finding::{AwaitsKubelet, Failing, Pending, Unknown, Working};
+    use super::Finding::{AwaitsKubelet, KubeletProbeFailed, Missing, OwnProbeFailed, Pending, Unknown, Working};
     use super::UnreadyReason::{Clear, Keep, Set};
     use super::*;
 
@@ -167,14 +162,14 @@ mod tests {
             (Inputs { awaits_status: true, ..leader }, Ready, Working, Clear),
             (Inputs { has_unready_sidecar: true, ..present }, Unconfirmed, Working, Set(sidecar_reason)),
             (Inputs { has_unready_sidecar: true, ..leader }, Ready, Working, Set(sidecar_reason)),
-            (closed, Unconfirmed, Failing, Set("the app's port is not open")),
-            (Inputs { has_health_check: true, ..closed }, Unconfirmed, Failing, Clear),
-            (Inputs { is_ending: true, ..closed }, Unconfirmed, Failing, Clear),
-            (standby(Presence::Absent), Unconfirmed, Failing, Set("a container of the app does not run")),
-            (standby(Presence::KubeletProbeFailed), ProbeFailed, Failing, Set(probe_reason)),
+            (closed, Unconfirmed, Missing, Set("the app's port is not open")),
+            (Inputs { has_health_check: true, ..closed }, Unconfirmed, Missing, Clear),
+            (Inputs { is_ending: true, ..closed }, Unconfirmed, Missing, Clear),
+            (standby(Presence::Absent), Unconfirmed, Missing, Set("a container of the app does not run")),
+            (standby(Presence::KubeletProbeFailed), ProbeFailed, KubeletProbeFailed, Set(probe_reason)),
             (standby(Presence::Unknown), Unconfirmed, Unknown, Clear),
             (probed(&ProbeResult::Pending), ProbeFailed, Pending, Keep),
-            (probed(&failed), ProbeFailed, Failing, Set(probe_reason)),
+            (probed(&failed), ProbeFailed, OwnProbeFailed, Set(probe_reason)),
             (probed(&ProbeResult::Passed { kubelet_agrees: false }), Unconfirmed, AwaitsKubelet, Clear),
             (probed(&ProbeResult::Passed { kubelet_agrees: true }), Ready, Working, Clear),
         ] {

@@ -14,9 +14,9 @@ pub const AFTER_RESTART: &str = "once the container has restarted, read CMD's ou
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{reason}")]
 pub(crate) struct CheckFault {
-    pub(super) reason: String,
+    pub(crate) reason: String,
     /// The end of a command's output. It may contain secrets, so only the log shows it.
-    pub(super) output: Option<String>,
+    pub(crate) output: Option<String>,
 }
 
 /// The reason why the app does not serve. A check's variant has its last result.

@@ -14,7 +14,7 @@ use crate::clock::{self, Moment};
 
 /// The combined result of both probes, after their thresholds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ProbeResult {
+pub(crate) enum ProbeResult {
     /// The probes have not passed yet, and none has failed.
     Pending,
     /// A probe fails for this reason.

@@ -118,7 +118,9 @@ impl Detector<'_> {
         self.logged = Some(presence);
 
         let error = if let Some(ProbeResult::Failed(error)) = probed { Some(error) } else { None };
-        match presence.reason(self.ports, &self.monitor.pod.containers()) {
+        // In this order, a status that arrives between the two calls is not missed by both.
+        let awaits_status = self.monitor.pod.awaits_status();
+        match presence.reason(self.ports, &self.monitor.pod.containers(), awaits_status) {
             None => info!("app detected"),
             Some(reason) => info!(reason, error, "app not detected"),
         }

@@ -25,10 +25,10 @@ use super::probe::Probe;
 use super::settings::{AppReady, WatchedApp};
 use crate::clock::Moment;
 use crate::program::proxy::Startup;
-pub(super) use action::{Action, HealthEvent};
+pub(crate) use action::{Action, HealthEvent};
 use campaign::Campaign;
 use liveness::Liveness;
-pub(super) use observation::{Observation, ReplicaState};
+pub(crate) use observation::{Observation, ReplicaState};
 use redleader_core::event::StepDown;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
@@ -94,7 +94,7 @@ impl Verdict {
 
 /// The app's health on one replica.
 #[derive(Debug)]
-pub(super) struct HealthMachine {
+pub(crate) struct HealthMachine {
     app: WatchedApp,
     campaign: Campaign,
     token: Option<Token>,
@@ -112,9 +112,9 @@ pub(super) struct HealthMachine {
 }
 
 impl HealthMachine {
-    pub(super) fn new(app: WatchedApp, ready: Option<&AppReady>, now: Moment) -> Self {
+    pub(crate) fn new(app: WatchedApp, ready: Option<&AppReady>, now: Moment) -> Self {
         Self {
-            campaign: Campaign::new(ready, app.dead_after, now),
+            campaign: Campaign::new(ready, &app, now),
             app,
             token: None,
             phase: Phase::Standby,
@@ -128,14 +128,14 @@ impl HealthMachine {
     }
 
     /// Applies an observation.
-    pub(super) fn handle(&mut self, observation: Observation, replica: ReplicaState) -> Vec<Action> {
+    pub(crate) fn handle(&mut self, observation: Observation, replica: ReplicaState) -> Vec<Action> {
         self.follow_leadership(replica);
 
         let now = replica.now;
         let mut actions = Vec::new();
         match observation {
             Observation::Nothing => {}
-            Observation::Health(result) => actions = self.campaign.handle_health(result),
+            Observation::Health(result) => actions = self.campaign.handle_health(result, replica),
             Observation::Presence(presence) => actions = self.campaign.handle_presence(presence, replica),
             Observation::CampaignsLast(is_last) => actions.extend(self.campaign.handle_order(is_last)),
             Observation::Started => self.handle_start(now),

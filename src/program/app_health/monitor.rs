@@ -138,6 +138,7 @@ impl AppMonitor {
     pub(super) fn replica_state(&self) -> ReplicaState {
         ReplicaState {
             token: self.watch.leading().map(|belief| belief.token),
+            is_draining: self.watch.leadership().draining,
             is_ending: self.is_ending(),
             now: clock::now(),
         }

@@ -37,7 +37,7 @@ impl Presence {
         Ok(Self::of(given, &open, containers))
     }
 
-    fn of(given: &[u16], open: &BTreeSet<u16>, containers: &[AppContainer]) -> Self {
+    pub(crate) fn of(given: &[u16], open: &BTreeSet<u16>, containers: &[AppContainer]) -> Self {
         let is_open = |ports: &[u16]| ports.iter().any(|port| open.contains(port));
         // An open port overrides the container status, which may be stale.
         let runs = |container: &AppContainer| container.is_running || is_open(&container.ports);
@@ -67,15 +67,16 @@ impl Presence {
     }
 
     /// Applies the result of the probes that the sidecar runs itself.
-    pub(super) const fn with_probes(self, probed: Option<&ProbeResult>) -> Self {
+    pub(crate) const fn with_probes(self, probed: Option<&ProbeResult>) -> Self {
         match probed {
             Some(ProbeResult::Pending | ProbeResult::Failed(_)) => Self::OwnProbeFailed,
             Some(ProbeResult::Passed { .. }) | None => self,
         }
     }
 
-    /// Describes what is missing and the consequence, for the log.
-    pub(super) fn reason(self, given: &[u16], containers: &[AppContainer]) -> Option<String> {
+    /// Describes what is missing and the consequence, for the log. `awaits_status` is true if the pod's status has
+    /// yet to provide the containers.
+    pub(super) fn reason(self, given: &[u16], containers: &[AppContainer], awaits_status: bool) -> Option<String> {
         let ports: Vec<String> = if given.is_empty() {
             containers.iter().flat_map(|container| &container.ports).map(u16::to_string).collect()
         } else {
@@ -94,6 +95,12 @@ impl Presence {
             Self::KubeletProbeFailed | Self::OwnProbeFailed => {
                 "the app's own probe has not passed: other replicas go first".into()
             }
+            // The status shows the crash of an app without a port, so its detection is worth keeping.
+            Self::Unknown if awaits_status || !containers.is_empty() => {
+                "no port is open, so the app may not have started: other replicas go first, until its containers \
+                 have run for --app-grace"
+                    .into()
+            }
             Self::Unknown => "no port is open, so the app may not have started: other replicas go first; for an app \
                               without a port use --app-ready, or set --app-detect to off"
                 .into(),
@@ -105,6 +112,20 @@ impl Presence {
 mod tests {
     use super::Presence::*;
     use super::*;
+
+    #[test]
+    fn detection_is_advised_against_only_for_a_closed_port_or_without_the_status_of_the_pod() {
+        let running = |ports: &[u16]| vec![AppContainer { is_running: true, probe: None, ports: ports.to_vec() }];
+        for (presence, containers, awaits_status, is_advised) in [
+            (Unknown, running(&[]), false, false),
+            (Unknown, vec![], true, false),
+            (Unknown, vec![], false, true),
+            (Closed, running(&[80]), false, true),
+        ] {
+            let reason = presence.reason(&[], &containers, awaits_status).unwrap();
+            assert_eq!(reason.contains("--app-detect"), is_advised, "{reason}");
+        }
+    }
 
     #[test]
     fn presence_is_inferred_from_ports_and_containers() {

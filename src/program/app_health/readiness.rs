@@ -19,8 +19,12 @@ pub(crate) enum AppReadiness {
 pub(crate) enum Finding {
     /// The app is present.
     Working,
-    /// A container or a port is missing, or a probe has failed.
-    Failing,
+    /// A container or a port is missing.
+    Missing,
+    /// The kubelet reports that a probe fails.
+    KubeletProbeFailed,
+    /// A probe that the sidecar runs itself fails.
+    OwnProbeFailed,
     /// The probes pass, but the kubelet may not have seen that yet.
     AwaitsKubelet,
     /// A probe has no result yet.
@@ -28,6 +32,12 @@ pub(crate) enum Finding {
     /// Nothing shows whether the app runs.
     #[default]
     Unknown,
+}
+
+impl Finding {
+    pub(crate) const fn is_failure(self) -> bool {
+        matches!(self, Self::Missing | Self::KubeletProbeFailed | Self::OwnProbeFailed)
+    }
 }
 
 /// The state of the app after its latest detection.
@@ -51,7 +61,9 @@ impl AppCondition {
         self.finding = finding;
         match finding {
             Finding::Working | Finding::AwaitsKubelet => self.failing_since = None,
-            Finding::Failing => self.failing_since = self.failing_since.or(Some(now)),
+            Finding::Missing | Finding::KubeletProbeFailed | Finding::OwnProbeFailed => {
+                self.failing_since.get_or_insert(now);
+            }
             // An app in a crash loop passes through these at each start.
             Finding::Pending | Finding::Unknown => {}
         }

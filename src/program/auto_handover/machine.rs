@@ -17,10 +17,11 @@ use crate::app_fault::AppFault;
 use crate::backend::redis::node::subscription::listing::Listing;
 use crate::backend::redis::replica_info::{Reachability, ReplicaInfo};
 use crate::clock::{Moment, millis};
-use crate::program::app_health::readiness::{AppReadiness, Finding};
-use crate::program::kubernetes::Exclusion;
+use crate::program::app_health::readiness::AppReadiness;
+use crate::program::kubernetes::{Exclusion, Publication};
+use input::AppEffect;
 pub(crate) use input::{Holder, Situation};
-pub(super) use output::{Handover, HandoverEvent, Report, Trigger};
+pub(crate) use output::{Handover, HandoverEvent, Report, Trigger};
 use redleader_core::name::Identity;
 use skipped_revisions::SkippedRevisions;
 use suspicion::Suspicion;
@@ -37,8 +38,6 @@ const LIST_EVERY: Duration = Duration::from_secs(3);
 const INCOMPLETE_LISTINGS: u32 = 3;
 /// The wait of an unreachable leader. It outlasts one failed probe with the kubelet's default period.
 const UNREACHABLE_WAIT: Duration = Duration::from_secs(15);
-/// The least time that a new leader's pod gets to become Ready.
-const MIN_READY_WAIT: Duration = Duration::from_secs(30);
 /// The factor by which a suspect leader waits longer, so that a fault of all pods moves the lock rarely.
 const SUSPECT_FACTOR: u32 = 10;
 
@@ -60,7 +59,7 @@ struct PendingHandover {
 }
 
 #[derive(Debug)]
-pub(super) struct HandoverMachine {
+pub(crate) struct HandoverMachine {
     rules: Rules,
     situation: Situation,
     term: Option<Term>,
@@ -79,7 +78,7 @@ pub(super) struct HandoverMachine {
 }
 
 impl HandoverMachine {
-    pub(super) fn new(rules: Rules) -> Self {
+    pub(crate) fn new(rules: Rules) -> Self {
         Self {
             rules,
             situation: Situation::default(),
@@ -97,7 +96,7 @@ impl HandoverMachine {
     }
 
     /// Advances to the situation that all other methods refer to.
-    pub(super) fn observe(&mut self, situation: Situation) {
+    pub(crate) fn observe(&mut self, situation: Situation) {
         self.situation = situation;
         self.follow_holder();
 
@@ -109,16 +108,17 @@ impl HandoverMachine {
             }
         }
 
-        self.suspicion.take_if(|suspicion| suspicion.ends(&self.situation, self.rules.app_grace));
+        self.suspicion.take_if(|suspicion| suspicion.ends(&self.situation, &self.rules));
         if let Some(term) = &mut self.term {
-            term.observe(&self.situation);
+            term.observe(&self.situation, &self.rules);
         }
     }
 
     fn follow_holder(&mut self) {
         match self.situation.holder {
-            Holder::This { elected_at } if self.term.as_ref().is_some_and(|term| term.elected_at == elected_at) => {}
-            Holder::This { elected_at } => {
+            Holder::This { elected_at, .. } if self.term.as_ref().is_some_and(|term| term.elected_at == elected_at) => {
+            }
+            Holder::This { elected_at, .. } => {
                 self.term = Some(Term::new(elected_at));
                 self.note_return();
             }
@@ -145,11 +145,11 @@ impl HandoverMachine {
     }
 
     /// Returns true if the caller should read the pod now, observe it, and call [`HandoverMachine::handle_confirmation`].
-    pub(super) fn needs_confirmation(&self) -> bool {
+    pub(crate) fn needs_confirmation(&self) -> bool {
         self.unreachable().is_some_and(UnreachableTime::needs_confirmation)
     }
 
-    pub(super) fn handle_confirmation(&mut self, result: Result<(), String>) {
+    pub(crate) fn handle_confirmation(&mut self, result: Result<(), String>) {
         let Some(unreachable) = self.term.as_mut().and_then(|term| term.unreachable.as_mut()) else { return };
         match result {
             Ok(()) => {
@@ -170,7 +170,7 @@ impl HandoverMachine {
     }
 
     /// Returns true if the caller should list the replicas now, and pass them to [`HandoverMachine::decide`].
-    pub(super) fn begin_listing(&mut self) -> bool {
+    pub(crate) fn begin_listing(&mut self) -> bool {
         if self.situation.now < self.next_listing || self.possible_trigger().is_none() {
             return false;
         }
@@ -179,7 +179,7 @@ impl HandoverMachine {
     }
 
     /// Returns the handover that is due, if any. There is no listing on a Lease, or if it has failed.
-    pub(super) fn decide(&mut self, listing: Option<&Listing>) -> Option<Handover> {
+    pub(crate) fn decide(&mut self, listing: Option<&Listing>) -> Option<Handover> {
         let in_a_row = std::mem::take(&mut self.incomplete_listings) + 1;
         let trigger = self.possible_trigger()?;
         let successor = match listing {
@@ -214,7 +214,7 @@ impl HandoverMachine {
     /// Returns the reason for which this replica would hand over now, if a suitable standby were ready.
     fn possible_trigger(&self) -> Option<Trigger> {
         let term = self.term.as_ref()?;
-        if self.has_waited(1) && !self.situation.is_waiting_for_app() {
+        if self.has_waited(1) && self.situation.app_effect(&self.rules) != AppEffect::Pauses {
             return Some(Trigger::Unreachable);
         }
 
@@ -233,7 +233,7 @@ impl HandoverMachine {
         // The remaining triggers compare revisions.
         self.rules.revision.as_ref()?;
         let was_failing = app.failing_since.is_some_and(|since| since <= term.elected_at);
-        if was_failing && app.finding == Finding::Failing && led_for >= self.rules.tolerance {
+        if was_failing && app.finding.is_failure() && led_for >= self.rules.tolerance {
             return Some(Trigger::AppBroken);
         }
 
@@ -255,11 +255,24 @@ impl HandoverMachine {
             standbys.retain(|standby| !has_own_revision(standby) && standby.revision.as_deref().is_some_and(is_usable));
         }
 
-        // Taking the oldest suspect first gives each its turn.
-        let doubts_revision = trigger == Trigger::Unreachable && self.history != ServiceHistory::Entered;
+        let is_unreachable = trigger == Trigger::Unreachable;
+        let doubts_revision = is_unreachable && self.history != ServiceHistory::Entered;
+
+        // If only the leader is Ready, a standby cannot tell that the kubelet which it shares with us has stopped.
+        let doubts_node = is_unreachable && !self.rules.selects_role;
+        let own_node = self.situation.kubernetes_node();
+        let has_own_node =
+            |standby: &ReplicaInfo| own_node.is_some() && standby.reachability.kubernetes_node.as_ref() == own_node;
+
         standbys.sort_by_key(|standby| {
+            // Taking the oldest suspect first gives each its turn.
             let suspicion = standby.reachability.suspect_for_ms.map(Reverse);
-            (suspicion, doubts_revision && has_own_revision(standby), standby.rank())
+            (
+                suspicion,
+                doubts_revision && has_own_revision(standby),
+                doubts_node && has_own_node(standby),
+                standby.rank(),
+            )
         });
         standbys.into_iter().find(|standby| identity(standby).is_some())
     }
@@ -276,7 +289,8 @@ impl HandoverMachine {
 
     /// Returns true if the leader has been unreachable for this multiple of its wait.
     fn has_waited(&self, factor: u32) -> bool {
-        let usual = if self.is_becoming_ready() { self.rules.app_grace.max(MIN_READY_WAIT) } else { UNREACHABLE_WAIT };
+        let is_lengthened = self.unreachable().is_some_and(|unreachable| unreachable.is_lengthened);
+        let usual = if self.is_becoming_ready() || is_lengthened { self.rules.ready_wait() } else { UNREACHABLE_WAIT };
         let wait = (usual * factor).saturating_mul(2_u32.saturating_pow(self.returns));
         self.unreachable().is_some_and(|unreachable| unreachable.has_lasted(wait))
     }
@@ -292,7 +306,7 @@ impl HandoverMachine {
     }
 
     /// Returns the findings for the list of replicas, the metrics and the election.
-    pub(super) fn report(&mut self) -> Report {
+    pub(crate) fn report(&mut self) -> Report {
         let reachability = self.reachability();
         let is_last = reachability.campaigns_last();
         let has_changed = std::mem::replace(&mut self.campaigns_last, is_last) != is_last;
@@ -314,7 +328,8 @@ impl HandoverMachine {
         // A terminating pod still blocks, because the others of its revision may be deleted a moment later.
         let is_deleted = self.situation.exclusion() == Some(&Exclusion::Deleted);
         let blocks_rollout = self.history == ServiceHistory::NeverEntered && !is_deleted;
-        Reachability { unfit, suspect_for_ms: suspect_for.map(millis), blocks_rollout }
+        let kubernetes_node = self.situation.kubernetes_node().cloned();
+        Reachability { unfit, suspect_for_ms: suspect_for.map(millis), blocks_rollout, kubernetes_node }
     }
 
     /// Returns the reason why this leader is unreachable, or why this standby is suspect.
@@ -323,31 +338,40 @@ impl HandoverMachine {
             let fault = self.suspicion.as_ref()?.fault.clone();
             return Some(AppFault { cause: format!("in its last leadership, {}", fault.cause), ..fault });
         }
-        if !self.unreachable()?.is_confirmed() {
-            return None;
+
+        match self.unreachable()?.confirmation {
+            Confirmation::Awaited => None,
+            // The watch may be out of date, so only the lack of this leader's own label or condition is certain.
+            Confirmation::Failed => self.situation.unpublished_fault(),
+            Confirmation::After(_) => {
+                let is_published = self.situation.unpublished.is_none();
+                let is_starting = is_published && self.is_becoming_ready() && !self.has_waited(1);
+                Some(AppFault { is_starting, ..self.situation.fault()? })
+            }
         }
-        Some(AppFault { is_starting: self.is_becoming_ready() && !self.has_waited(1), ..self.situation.fault()? })
     }
 
     /// Returns the reason why this leader gets no traffic, or this standby would get none, if that is certain.
     fn unready(&self) -> Option<String> {
-        let pod = self.situation.pod.as_ref()?;
-        let exclusion = pod.exclusion.as_ref()?;
-        let is_shutting_down = self.situation.is_draining || *exclusion == Exclusion::Terminating;
-        if is_shutting_down && *exclusion != Exclusion::Deleted {
+        let exclusion = self.situation.exclusion();
+        let is_shutting_down = self.situation.is_draining || exclusion == Some(&Exclusion::Terminating);
+        if is_shutting_down && exclusion != Some(&Exclusion::Deleted) {
             return None;
         }
         if self.term.is_none() {
-            return pod.unfit.as_ref().map(Exclusion::to_string);
+            return self.situation.pod.as_ref()?.unfit.as_ref().map(Exclusion::to_string);
         }
 
         // A suspect gets no time to enter the Service. Otherwise, a fault of all pods would seem to end at each
         // election.
         let is_overdue = self.fault().is_some_and(|fault| !fault.is_starting);
-        (is_overdue || self.suspicion.is_some()).then(|| exclusion.to_string())
+        if !is_overdue && self.suspicion.is_none() {
+            return None;
+        }
+        exclusion.map(Exclusion::to_string).or_else(|| self.situation.unpublished.map(Publication::describe_missing))
     }
 
-    pub(super) fn take_events(&mut self) -> Vec<HandoverEvent> {
+    pub(crate) fn take_events(&mut self) -> Vec<HandoverEvent> {
         std::mem::take(&mut self.events)
     }
 }

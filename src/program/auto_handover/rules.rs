@@ -3,6 +3,10 @@
 use std::time::Duration;
 
 use crate::program::config::Config;
+use crate::program::kubernetes::Selector;
+
+/// The least time that a leader's pod gets to become Ready.
+const MIN_READY_WAIT: Duration = Duration::from_secs(30);
 
 /// The settings that the decision depends on.
 #[derive(Clone, Debug)]
@@ -15,6 +19,10 @@ pub(crate) struct Rules {
     /// The time for which a failed probe is tolerated.
     pub(crate) tolerance: Duration,
     pub(crate) standbys: Standbys,
+    /// True for a sidecar with `--app-ready`, which app detection then never makes step down.
+    pub(crate) is_checked_sidecar: bool,
+    /// True if the Service selects the leader's role label, so that standbys are Ready too.
+    pub(crate) selects_role: bool,
 }
 
 /// The information that a leader can get about its standbys.
@@ -46,6 +54,19 @@ impl Rules {
             return None;
         }
 
-        Some(Self { revision: config.revision.clone(), app_grace: app.grace, tolerance: app.dead_after, standbys })
+        let has_check = config.app_ready.as_ref().is_some_and(|ready| ready.check.is_some());
+        Some(Self {
+            revision: config.revision.clone(),
+            app_grace: app.grace,
+            tolerance: app.dead_after,
+            standbys,
+            is_checked_sidecar: has_check && !app.has_command,
+            selects_role: selector.is_some_and(Selector::has_role),
+        })
+    }
+
+    /// Returns the time that a leader's pod gets to become Ready.
+    pub(super) fn ready_wait(&self) -> Duration {
+        self.app_grace.max(MIN_READY_WAIT)
     }
 }

@@ -88,7 +88,7 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
 
 /// Describes why a replica does not serve, or might not as the leader.
 fn findings(replica: &ReplicaInfo) -> Vec<String> {
-    let Reachability { unfit, suspect_for_ms, blocks_rollout } = &replica.reachability;
+    let Reachability { unfit, suspect_for_ms, blocks_rollout, .. } = &replica.reachability;
     let findings = [
         unfit.as_ref().map(|reason| format!("unfit, because {reason}")),
         suspect_for_ms.map(|ms| format!("suspect, because it was an unreachable leader {} s ago", ms / 1000)),

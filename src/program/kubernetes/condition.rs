@@ -9,9 +9,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::core::params::Patch;
 use serde_json::{Value, json};
 
+use super::last_reply::SharedReply;
 use super::pod::{CONDITION, Pod};
 use super::publisher::{Publish, PublisherContext};
-use super::rejection::Rejection;
 use super::snapshot::Snapshot;
 use crate::api_server::failure::Failure;
 use crate::api_server::notation::{camel_case, timestamp};
@@ -30,7 +30,7 @@ pub(super) struct ConditionValue {
 pub(super) struct Condition {
     /// The last status that was set, and its transition time.
     last: Mutex<Option<(String, Time)>>,
-    pub(super) rejection: Rejection,
+    pub(super) reply: SharedReply,
 }
 
 impl Condition {
@@ -74,7 +74,7 @@ impl Publish for Condition {
         let since = self.transition_time(context, &desired.status);
         let pod = json!({"uid": context.pod.uid});
         let result = set(context, &context.pod.name, &pod, desired, since.clone()).await;
-        self.rejection.record(&result);
+        self.reply.record(token_in(&desired.status, &desired.message), &result);
 
         let pod = result?;
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some((desired.status.clone(), since));
@@ -134,8 +134,12 @@ fn leader_message(token: Token) -> String {
 
 /// Parses the fencing token from the message of a condition whose status is true.
 pub(super) fn token_of(condition: &PodCondition) -> Option<Token> {
-    if condition.status != "True" {
+    token_in(&condition.status, condition.message.as_ref()?)
+}
+
+fn token_in(status: &str, message: &str) -> Option<Token> {
+    if status != "True" {
         return None;
     }
-    condition.message.as_ref()?.strip_prefix(MESSAGE_PREFIX)?.parse().ok()
+    message.strip_prefix(MESSAGE_PREFIX)?.parse().ok()
 }

@@ -18,6 +18,7 @@ pub struct AppContainer {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct PodSpec {
+    pub(super) node_name: Option<String>,
     restart_policy: String,
     init_containers: Vec<Container>,
     containers: Vec<Container>,

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use super::last_reply::SharedReply;
 use super::pod::{LEADER, Pod, ROLE, STANDBY, TOKEN};
 use super::publisher::{Publish, PublisherContext};
-use super::rejection::Rejection;
 use super::routing::Routing;
 use super::snapshot::{Ended, Snapshot};
 use crate::api_server::failure::Failure;
@@ -31,7 +31,7 @@ pub(super) enum Role {
 
 pub(super) struct Label {
     pub(super) routing: Routing,
-    pub(super) rejection: Rejection,
+    pub(super) reply: SharedReply,
 }
 
 impl Publish for Label {
@@ -60,7 +60,8 @@ impl Publish for Label {
             context.wait_for_pod(SUCCESSOR_WAIT, |pod| pod.role() != Some(LEADER)).await;
         }
 
-        if let Role::Leader(Some(token)) = desired {
+        let token = if let Role::Leader(token) = desired { *token } else { None };
+        if let Some(token) = token {
             metadata["labels"][ROLE] = json!(LEADER);
             metadata["annotations"] = json!({TOKEN: token.to_string()});
             // Set this before the request, which may be applied even if no response arrives.
@@ -68,7 +69,7 @@ impl Publish for Label {
         }
 
         let result = context.patch_metadata(metadata).await;
-        self.rejection.record(&result);
+        self.reply.record(token, &result);
         result
     }
 

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use super::pod::{LEADER, Pod, ROLE};
+use super::pod::{CONDITION, LEADER, Pod, ROLE};
 use super::selector::Selector;
 
 /// The reason why a pod is not in its Service.
@@ -49,6 +49,22 @@ impl fmt::Display for Exclusion {
     }
 }
 
+/// The state that a leader has to publish before its Service selects it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Publication {
+    Label,
+    Condition,
+}
+
+impl Publication {
+    pub(crate) fn describe_missing(self) -> String {
+        match self {
+            Self::Label => format!("the label {ROLE}={LEADER} has not been published"),
+            Self::Condition => format!("the condition {CONDITION} has not been published"),
+        }
+    }
+}
+
 /// A pod's membership in its Service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Membership {
@@ -59,6 +75,7 @@ pub(crate) struct Membership {
     pub(crate) is_ready: bool,
     /// The API server's rejection of the label or condition that would put the pod into the Service.
     pub(crate) rejection: Option<String>,
+    pub(crate) kubernetes_node: Option<String>,
 }
 
 impl Membership {
@@ -76,11 +93,11 @@ impl Membership {
         let not_ready = (!is_ready).then(|| Exclusion::NotReady(pod.describe_not_ready()));
         if !selector.has_role() {
             // Only the leader is Ready, so a standby's readiness says nothing.
-            return Self { exclusion: not_ready, unfit: None, is_ready, rejection: None };
+            return Self { exclusion: not_ready, is_ready, ..Self::default() };
         }
 
         let exclusion = if pod.role() == Some(LEADER) { not_ready.clone() } else { Some(Exclusion::RoleMissing) };
-        Self { exclusion, unfit: not_ready, is_ready, rejection: None }
+        Self { exclusion, unfit: not_ready, is_ready, ..Self::default() }
     }
 
     /// Returns the state of a pod that is outside the Service whatever its role.

@@ -62,7 +62,7 @@ impl Pod {
         self.metadata.annotations.as_ref()?.get(name)
     }
 
-    pub(super) const fn is_deleted(&self) -> bool {
+    pub(crate) const fn is_deleted(&self) -> bool {
         self.metadata.deletion_timestamp.is_some()
     }
 
@@ -90,17 +90,26 @@ impl Pod {
         self.ready().is_some_and(|ready| ready.status == "True")
     }
 
-    /// Returns true if the pod cannot be Ready until [`CONDITION`] is set.
-    pub(super) fn awaits_condition(&self) -> bool {
-        self.spec.has_readiness_gate(CONDITION) && self.condition().is_none_or(|condition| condition.status != "True")
+    pub(super) fn kubernetes_node(&self) -> Option<String> {
+        self.spec.node_name.clone()
     }
 
-    pub(super) fn has_unready_sidecar(&self, own_port: Option<u16>) -> bool {
+    /// Returns true if [`CONDITION`] is a readiness gate of the pod.
+    pub(super) fn has_gate(&self) -> bool {
+        self.spec.has_readiness_gate(CONDITION)
+    }
+
+    /// Returns true if the pod cannot be Ready until [`CONDITION`] is set.
+    pub(super) fn awaits_condition(&self) -> bool {
+        self.has_gate() && self.condition().is_none_or(|condition| condition.status != "True")
+    }
+
+    pub(crate) fn has_unready_sidecar(&self, own_port: Option<u16>) -> bool {
         self.spec.has_unready_sidecar(&self.status.init_container_statuses, own_port)
     }
 
     /// Returns the app's containers.
-    pub(super) fn app(&self) -> Vec<AppContainer> {
+    pub(crate) fn app(&self) -> Vec<AppContainer> {
         let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
         self.spec.app(&statuses.collect::<Vec<_>>())
     }

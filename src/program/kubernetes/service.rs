@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-use super::membership::Membership;
+use super::last_reply::SharedReply;
+use super::membership::{Membership, Publication};
 use super::membership_tracker::{Answers, MembershipTracker};
 use super::pod::Pod;
-use super::rejection::Rejection;
-use super::selector::Selector;
 use super::watched_pod::WatchedPod;
 use crate::api_server::failure::Failure;
 use crate::clock::{self, Moment};
+use redleader_core::reply::Token;
 
 /// A view of the replica's pod for the automatic handovers.
 #[derive(Clone, Debug)]
@@ -19,18 +19,28 @@ pub(crate) struct ServiceView {
     tracker: MembershipTracker,
     pod: Arc<WatchedPod>,
     latest: watch::Receiver<Option<Pod>>,
-    label: Rejection,
-    condition: Rejection,
+    label: SharedReply,
+    condition: SharedReply,
 }
 
 impl ServiceView {
-    pub(super) fn new(selector: Selector, pod: Arc<WatchedPod>, label: Rejection, condition: Rejection) -> Self {
-        Self { tracker: MembershipTracker::new(selector), latest: pod.subscribe(), pod, label, condition }
+    pub(super) fn new(
+        tracker: MembershipTracker,
+        pod: Arc<WatchedPod>,
+        label: SharedReply,
+        condition: SharedReply,
+    ) -> Self {
+        Self { tracker, latest: pod.subscribe(), pod, label, condition }
     }
 
     /// Returns the pod's membership in the Service, or `None` while that is unknown.
     pub(crate) fn membership(&mut self, now: Moment) -> Option<Membership> {
         self.with_answers(|tracker, answers| tracker.membership(answers, now))
+    }
+
+    /// Returns the label or condition that the Service needs, unless it has been shown in the leadership of `token`.
+    pub(crate) fn unpublished(&mut self, token: Option<Token>) -> Option<Publication> {
+        self.with_answers(|tracker, answers| tracker.unpublished(answers, token))
     }
 
     /// Reads the pod. After a success, [`Self::membership`] is known to be current.
@@ -44,8 +54,8 @@ impl ServiceView {
         let answers = Answers {
             pod: latest.as_ref(),
             is_gone: self.pod.is_gone(),
-            label_rejection: self.label.reason(),
-            condition_rejection: self.condition.reason(),
+            label: self.label.get(),
+            condition: self.condition.get(),
         };
         decide(&mut self.tracker, &answers)
     }

@@ -399,3 +399,25 @@ fn an_app_that_opens_its_port_only_when_it_leads_gets_the_lock_and_keeps_it() {
     a.wait_for_message("app detected", 1, SLOW);
     stays_true("it leads", GRACE + TTL / 2, || a.leads());
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_leader_that_drains_outlasts_its_failing_check_until_the_drain_is_undone() {
+    let nodes = Servers::start(1);
+    let directory = TempDir::new();
+    let apps = ["a", "b"].map(|who| FileApp::new(&directory, who, true));
+    let check = |app: &FileApp| format!("exec:test -e {}", app.0.display());
+    let a = replica(&nodes, "draining", "a", &check(&apps[0]));
+    a.wait_elected(1, SLOW);
+    let b = replica(&nodes, "draining", "b", &check(&apps[1]));
+    b.wait_for_holder(&a, SLOW);
+
+    assert_eq!(a.command(&["drain"]).code, 0);
+    apps[0].set(false);
+    stays_true("the leader keeps the lock", GRACE + TTL, || a.leads());
+
+    assert_eq!(a.command(&["drain", "--undo"]).code, 0);
+    assert_eq!(a.wait_for_message("stepped down", 1, SLOW).text("reason"), "app-unhealthy");
+    b.wait_elected(1, SLOW);
+    Checker::check_replicas([&a, &b]).assert_clean("a drain with a failing check");
+}

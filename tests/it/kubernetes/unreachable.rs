@@ -1,11 +1,13 @@
-//! `--kube-service-selector` without any publisher. These tests use a fake API server, because they need a watch that
-//! misses a change, and a token that outlives its pod. The cluster cases `unreachable-` have the real faults.
+//! `--kube-service-selector`. These tests use a fake API server, because they need a watch that misses a change, a
+//! token that outlives its pod, and requests that hang. The cluster cases `unreachable-` have the real faults.
 
 use std::net::TcpListener;
 
 use serde_json::{Value, json};
 
-use test_support::{Checker, FakeKubernetes, LONG, Replica, SLOW, Servers, pod_path, wait_until};
+use test_support::{
+    Checker, FakeApiFault, FakeKubernetes, LONG, Replica, SLOW, Servers, pod_path, redleader, wait_until,
+};
 
 fn start(kubernetes: &FakeKubernetes, nodes: &Servers, pod: &str, flags: &[&str], edit: fn(&mut Value)) -> Replica {
     kubernetes.add_pod(pod);
@@ -57,4 +59,46 @@ fn the_selector_alone_does_not_feed_app_detection_fake() {
     let labelled = start(&kubernetes, &nodes, "labelled", &[&detect, "--kube-label"], never_started);
     labelled.wait_for_message("app not detected", 1, SLOW);
     assert!(alone.logged("app not detected").is_empty());
+}
+
+#[test]
+#[ignore = "needs a mount namespace: make test"]
+fn without_the_api_server_only_a_leader_that_has_not_been_published_reports_it_fake() {
+    let kubernetes = FakeKubernetes::start();
+    let nodes = Servers::start(1);
+    let start = |pod| {
+        kubernetes.add_pod(pod);
+        let flags = ["--ttl=3s", "--node-timeout=600ms", "--kube-label"];
+        let selector = "--kube-service-selector=app=web,redleader.dev/role=leader";
+        kubernetes.replica("unpublished", pod, &nodes.urls(), &flags).args([selector]).start()
+    };
+    let status = || redleader(&["status", "--lock=unpublished", "--redis", &nodes.urls()[0]], &[]);
+    let a = start("a");
+    a.wait_elected(1, SLOW);
+    let b = start("b");
+    wait_until("both pods have their roles", SLOW, || {
+        [kubernetes.role("a"), kubernetes.role("b")] == ["leader", "standby"]
+    });
+    b.wait_for_holder(&a, SLOW);
+
+    // The published leader fails to read its pod too.
+    kubernetes.edit(&pod_path("a"), |pod| pod["status"] = json!({}));
+    a.wait_for_message("leader not in the Service", 1, SLOW);
+    kubernetes.set_fault(FakeApiFault::Hang);
+    a.wait_for_message("cannot read the pod: keeping the lock", 1, LONG);
+    wait_until("the published leader is silent", SLOW, || a.metric("unready", &[]) == 0.0);
+    assert_eq!(status().code, 0);
+
+    a.kill9();
+    b.wait_elected(1, SLOW);
+    wait_until("the successor reports itself unready", LONG, || b.metric("unready", &[]) == 1.0);
+    let output = status();
+    assert!(output.code == 1 && output.stdout.contains("published"), "{output:?}");
+    assert_eq!([b.readyz().0, b.get("/routez").unwrap().status], [200, 200]);
+    assert!(b.wait_for_message("cannot publish; retrying", 1, SLOW).text("hint").contains("webhook"));
+
+    kubernetes.set_fault(FakeApiFault::Healthy);
+    wait_until("the successor is in the Service", LONG, || b.metric("unready", &[]) == 0.0);
+    assert_eq!(b.logged("elected").len(), 1);
+    Checker::check_replicas([&a, &b]).assert_clean("an unpublished leader");
 }

@@ -9,8 +9,10 @@ use super::action::{Action, HealthEvent};
 use super::observation::ReplicaState;
 use crate::clock::Moment;
 use crate::program::app_health::cause::{CheckFault, FaultCause};
+use crate::program::app_health::check::Check;
 use crate::program::app_health::presence::Presence;
-use crate::program::app_health::settings::AppReady;
+use crate::program::app_health::settings::{AppReady, WatchedApp};
+use redleader_core::mutant::{Bug, has};
 use redleader_core::request::{Readiness, Request};
 
 #[derive(Debug)]
@@ -27,6 +29,8 @@ pub(super) struct Campaign {
     threshold: u32,
     /// The failure of the health check, while the app is unhealthy.
     fault: Option<FaultCause>,
+    /// True if the check's failures do not apply while this replica leads and drains.
+    spares_draining_leader: bool,
     /// The time that a leader waits for an app that has disappeared.
     dead_after: Duration,
     presence: Presence,
@@ -39,7 +43,9 @@ pub(super) struct Campaign {
 }
 
 impl Campaign {
-    pub(super) fn new(ready: Option<&AppReady>, dead_after: Duration, now: Moment) -> Self {
+    pub(super) fn new(ready: Option<&AppReady>, app: &WatchedApp, now: Moment) -> Self {
+        // An app removes a file on purpose, but a request to it fails as soon as it has closed its port.
+        let is_file = ready.is_some_and(|ready| matches!(ready.check, Some(Check::File(_))));
         Self {
             is_healthy: None,
             readiness: Readiness::Ready,
@@ -48,7 +54,8 @@ impl Campaign {
             failures: 0,
             threshold: ready.map_or(1, |ready| ready.failures),
             fault: None,
-            dead_after,
+            spares_draining_leader: !is_file && !app.has_command,
+            dead_after: app.dead_after,
             presence: Presence::Unknown,
             settled_at: now,
             detected_at: now,
@@ -57,7 +64,7 @@ impl Campaign {
     }
 
     /// Applies a health check. One success makes the app healthy, and `threshold` failures make it unhealthy.
-    pub(super) fn handle_health(&mut self, result: Result<(), CheckFault>) -> Vec<Action> {
+    pub(super) fn handle_health(&mut self, result: Result<(), CheckFault>, replica: ReplicaState) -> Vec<Action> {
         let event = match result {
             Ok(()) => {
                 self.failures = 0;
@@ -66,7 +73,7 @@ impl Campaign {
             }
             Err(failure) => {
                 self.failures = self.failures.saturating_add(1);
-                if self.failures < self.threshold {
+                if self.failures < self.threshold || self.is_spared(replica) {
                     return Vec::new();
                 }
                 self.fault = Some(FaultCause::HealthCheck(failure.clone()));
@@ -81,8 +88,17 @@ impl Campaign {
         vec![Action::Log(event), Action::Request(Request::Health(is_healthy))]
     }
 
+    /// Returns true if a failure has to wait, because the app may still be working. The failures keep counting, so the
+    /// first one after the drain or the leadership applies.
+    fn is_spared(&self, replica: ReplicaState) -> bool {
+        if has(Bug::CheckEndsDrain) {
+            return false;
+        }
+        self.spares_draining_leader && replica.is_draining && replica.token.is_some()
+    }
+
     pub(super) fn handle_presence(&mut self, presence: Presence, replica: ReplicaState) -> Vec<Action> {
-        let ReplicaState { now, token, is_ending } = replica;
+        let ReplicaState { now, token, is_ending, .. } = replica;
         let leads = token.is_some();
         // An app that shuts down closes its port first and may still be working, so its replica keeps the lock.
         self.presence = if leads && is_ending { Presence::Present } else { presence };

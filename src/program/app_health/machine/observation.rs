@@ -11,6 +11,7 @@ pub(crate) struct ReplicaState {
     pub(crate) now: Moment,
     /// The token of this replica's leadership, unless that has begun to end.
     pub(crate) token: Option<Token>,
+    pub(crate) is_draining: bool,
     /// True if the replica is draining, or its pod is terminating.
     pub(crate) is_ending: bool,
 }

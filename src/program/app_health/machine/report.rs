@@ -36,7 +36,7 @@ impl HealthMachine {
     }
 
     /// Returns the reason why the app does not serve, with its earlier failures.
-    pub(in crate::program::app_health) fn explanation(&self, now: Moment) -> Option<AppFault> {
+    pub(crate) fn explanation(&self, now: Moment) -> Option<AppFault> {
         let current = self.fault.clone().or_else(|| self.liveness.as_ref().and_then(Liveness::fault));
         let earlier = if matches!(self.phase, Phase::Serving { .. }) { None } else { self.failures.as_ref() };
         let is_starting = if self.outage_since().is_some() { self.is_starting(now) } else { self.awaits_liveness(now) };
@@ -62,7 +62,7 @@ impl HealthMachine {
     }
 
     /// Returns the cause of a present failure. An ordinary start or shutdown is none.
-    pub(in crate::program::app_health) fn unready(&self, replica: ReplicaState) -> Option<String> {
+    pub(crate) fn unready(&self, replica: ReplicaState) -> Option<String> {
         if replica.is_ending {
             return None;
         }

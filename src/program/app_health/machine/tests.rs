@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 
 use super::*;
-use crate::program::app_health::Check;
 use crate::program::app_health::cause::{CheckFault, Refused};
 use crate::program::app_health::presence::Presence;
+use crate::program::app_health::{Check, ContainerProbes};
 use crate::program::proxy::{AppState, Port, Protocol};
 use Observation::{Exited, Nothing, PortsClosed, Serving, Started, StartupPassed};
 use redleader_core::event::StepDown::{AppUnhealthy, HookFailed};
@@ -17,7 +17,7 @@ fn seconds(count: u64) -> Duration {
 }
 
 fn at(second: u64, token: Option<Token>) -> ReplicaState {
-    ReplicaState { now: Moment::default() + seconds(second), token, is_ending: false }
+    ReplicaState { now: Moment::default() + seconds(second), token, is_draining: false, is_ending: false }
 }
 
 fn probe() -> Option<Probe> {
@@ -253,6 +253,43 @@ fn a_terminating_sidecar_keeps_the_lock_after_its_app_has_gone() {
     for (second, observation) in (0..).zip([PRESENT, Started, Serving, PortsClosed].into_iter().chain(gone)) {
         let actions = machine.handle(observation, ReplicaState { is_ending: true, ..at(second, Some(1)) });
         assert!(!actions.iter().any(|it| matches!(it, Action::Request(Request::Resign { .. }))), "{second}");
+    }
+}
+
+#[test]
+fn only_a_leading_sidecar_that_drains_outlasts_a_failing_check_that_is_no_file() {
+    let command = || Check::Exec(vec!["check".to_owned()]);
+    let draining = ReplicaState { is_draining: true, is_ending: true, ..at(0, Some(1)) };
+    let standby = ReplicaState { token: None, ..draining };
+    let deleted = ReplicaState { is_draining: false, ..draining };
+
+    for (app, check, first, then, expected) in [
+        (sidecar(), command(), draining, draining, None),
+        (sidecar(), Check::parse("http://localhost/ready").unwrap(), draining, draining, None),
+        (sidecar(), command(), draining, at(0, Some(1)), Some(11)),
+        (sidecar(), command(), draining, standby, Some(11)),
+        (sidecar(), Check::File("/ready".into()), draining, draining, Some(3)),
+        (sidecar(), command(), deleted, deleted, Some(3)),
+        (sidecar(), command(), standby, standby, Some(3)),
+        (wrapper(), command(), draining, draining, Some(3)),
+    ] {
+        let ready = AppReady {
+            check: Some(check),
+            detect: None,
+            probes: ContainerProbes::default(),
+            every: app.every,
+            failures: 3,
+            grace: app.grace,
+        };
+        let mut machine = HealthMachine::new(app, Some(&ready), Moment::default());
+        machine.handle(Observation::Health(Ok(())), first);
+
+        let applied_at = (1..=20).find(|failure| {
+            let actions =
+                machine.handle(Observation::Health(Err(status_503())), if *failure <= 10 { first } else { then });
+            actions.contains(&Action::Request(Request::Health(false)))
+        });
+        assert_eq!(applied_at, expected, "{ready:?}, {first:?}, then {then:?}");
     }
 }
 

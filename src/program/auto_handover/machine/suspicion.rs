@@ -5,10 +5,15 @@ use std::time::Duration;
 use super::input::{Holder, Situation};
 use crate::app_fault::AppFault;
 use crate::clock::Moment;
+use crate::program::auto_handover::rules::Rules;
+use redleader_core::mutant::{Bug, has};
 
-/// The number of app graces that another leadership must last to end a suspicion. That exceeds a suspect leader's
+/// The time for which a suspect in the Service must have led. It equals a suspect's usual wait, so a fault that
+/// follows the traffic moves the lock no more often than one that stays.
+const ENDS_AFTER_LEADING: Duration = Duration::from_secs(150);
+/// The multiple of a leader's longest usual wait that another leadership must last. That exceeds a suspect leader's
 /// wait, so replicas that are all unreachable stay suspect.
-const ENDS_AFTER_GRACES: u32 = 20;
+const ENDS_AFTER_WAITS: u32 = 20;
 
 #[derive(Debug)]
 pub(super) struct Suspicion {
@@ -26,13 +31,24 @@ impl Suspicion {
     }
 
     /// Follows the lock's holder, and returns true if the suspicion is over.
-    pub(super) fn ends(&mut self, situation: &Situation, app_grace: Duration) -> bool {
+    pub(super) fn ends(&mut self, situation: &Situation, rules: &Rules) -> bool {
         if situation.holder != Holder::Unknown && situation.holder != self.holder {
             self.holder = situation.holder.clone();
             self.held_since = situation.now;
         }
 
-        let has_lasted = situation.now.since(self.held_since) >= app_grace * ENDS_AFTER_GRACES;
-        situation.is_in_service() || has_lasted && matches!(situation.holder, Holder::Other(_))
+        let held_for = situation.now.since(self.held_since);
+        if has(Bug::SuspicionEndsInService) && situation.is_in_service() {
+            return true;
+        }
+        if has(Bug::SuspicionOfShortGrace) && matches!(situation.holder, Holder::Other(_)) {
+            return held_for >= rules.app_grace * ENDS_AFTER_WAITS;
+        }
+
+        match situation.holder {
+            Holder::This { .. } => situation.is_in_service() && held_for >= ENDS_AFTER_LEADING,
+            Holder::Other(_) => held_for >= rules.ready_wait() * ENDS_AFTER_WAITS,
+            Holder::Unknown => false,
+        }
     }
 }

@@ -6,6 +6,7 @@ use super::input::Situation;
 use super::unreachable_time::{Confirmation, UnreachableTime};
 use crate::clock::Moment;
 use crate::program::app_health::readiness::AppReadiness;
+use crate::program::auto_handover::rules::Rules;
 
 /// One leadership of this replica.
 #[derive(Debug)]
@@ -24,18 +25,17 @@ impl Term {
         Self { elected_at, observed_at: elected_at, served: Duration::ZERO, was_ready: false, unreachable: None }
     }
 
-    pub(super) fn observe(&mut self, situation: &Situation) {
+    pub(super) fn observe(&mut self, situation: &Situation, rules: &Rules) {
         let now = situation.now;
         let previous = std::mem::replace(&mut self.observed_at, now);
         self.was_ready |= situation.pod.as_ref().is_some_and(|pod| pod.is_ready);
 
         // A drain shows that the kubelet is stopping the app. A deletion does not, because the kubelet may be dead.
-        let is_unreachable = situation.exclusion().is_some() && !situation.is_draining;
+        let is_unreachable = situation.seems_excluded() && !situation.is_draining;
         match &mut self.unreachable {
             _ if !is_unreachable => self.unreachable = None,
             None => self.unreachable = Some(UnreachableTime::begin(situation)),
-            Some(_) if situation.is_waiting_for_app() => {}
-            Some(unreachable) => unreachable.advance(now.since(previous)),
+            Some(unreachable) => unreachable.advance(now.since(previous), situation.app_effect(rules)),
         }
 
         if self.is_serving(situation) {

@@ -3,6 +3,7 @@
 mod unreachable;
 
 use super::*;
+use crate::program::app_health::readiness::Finding;
 use AppReadiness::{ProbeFailed, Ready, Unconfirmed};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -27,6 +28,8 @@ impl Replica {
             app_grace: 60 * SECOND,
             tolerance: 3 * SECOND,
             standbys: Standbys::WithReadiness,
+            is_checked_sidecar: false,
+            selects_role: false,
         };
         let mut replica = Self {
             machine: HandoverMachine::new(rules),
@@ -51,7 +54,7 @@ impl Replica {
     }
 
     fn elect(&mut self) {
-        self.see(Holder::This { elected_at: self.situation.now });
+        self.see(Holder::This { elected_at: self.situation.now, token: self.situation.now.as_micros() });
     }
 
     fn see(&mut self, holder: Holder) {
@@ -118,7 +121,7 @@ fn a_leader_lists_and_hands_over_only_when_its_times_have_passed() {
             leader.detect(Unconfirmed, Finding::Working);
             leader.run(led_for);
 
-            leader.detect(readiness, if readiness == Ready { Finding::Working } else { Finding::Failing });
+            leader.detect(readiness, if readiness == Ready { Finding::Working } else { Finding::KubeletProbeFailed });
             leader.situation.is_ending = is_ending;
             if !leads {
                 leader.see(Holder::Unknown);
@@ -172,18 +175,18 @@ fn a_standby_that_is_silent_once_causes_no_handover_and_a_dead_one_prevents_none
 
 #[test]
 fn a_leader_whose_app_was_broken_before_its_election_leaves_for_another_revision() {
-    use Finding::{Failing, Pending, Unknown, Working};
+    use Finding::{Missing, Pending, Unknown, Working};
     for (before, after, standby, expected) in [
-        (Failing, [Failing, Failing], old(), Some((2, Trigger::AppBroken))),
-        (Failing, [Pending, Failing], old(), Some((2, Trigger::AppBroken))),
-        (Failing, [Failing, Failing], new(), None),
-        (Failing, [Failing, Failing], unready(old()), None),
-        (Failing, [Pending, Pending], old(), None),
-        (Failing, [Unknown, Unknown], old(), None),
-        (Failing, [Working, Failing], old(), None),
-        (Pending, [Pending, Failing], old(), None),
-        (Unknown, [Unknown, Failing], old(), None),
-        (Working, [Working, Failing], old(), None),
+        (Missing, [Missing, Missing], old(), Some((2, Trigger::AppBroken))),
+        (Missing, [Pending, Missing], old(), Some((2, Trigger::AppBroken))),
+        (Missing, [Missing, Missing], new(), None),
+        (Missing, [Missing, Missing], unready(old()), None),
+        (Missing, [Pending, Pending], old(), None),
+        (Missing, [Unknown, Unknown], old(), None),
+        (Missing, [Working, Missing], old(), None),
+        (Pending, [Pending, Missing], old(), None),
+        (Unknown, [Unknown, Missing], old(), None),
+        (Working, [Working, Missing], old(), None),
     ] {
         let mut leader = Replica::new(Some("new"), vec![standby]);
         leader.detect(Unconfirmed, before);
@@ -202,7 +205,7 @@ fn the_time_before_a_rollout_accumulates_within_one_leadership() {
     leader.elect();
     for _ in 0..3 {
         assert_eq!(leader.run(8), None);
-        leader.detect(ProbeFailed, Finding::Failing);
+        leader.detect(ProbeFailed, Finding::KubeletProbeFailed);
         assert_eq!(leader.run(2), None);
         leader.detect(Ready, Finding::Working);
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::input::Situation;
+use super::input::{AppEffect, Situation};
 
 /// The interval at which the API server has to confirm the exclusion.
 const CONFIRM_EVERY: Duration = Duration::from_secs(5);
@@ -26,16 +26,32 @@ pub(super) struct UnreachableTime {
     confirm_at: Duration,
     pub(super) confirmation: Confirmation,
     has_api_failed: bool,
+    /// True if the app's last failure in this time was that of a probe.
+    pub(super) is_lengthened: bool,
 }
 
 impl UnreachableTime {
     pub(super) fn begin(situation: &Situation) -> Self {
         // When the API server returns, the node controller may find all heartbeats stale, and mark every pod unready.
         let has_api_failed = situation.api_unavailable_at.is_some_and(|at| situation.now.since(at) < API_RECOVERY);
-        Self { elapsed: Duration::ZERO, confirm_at: CONFIRM_EVERY, confirmation: Confirmation::Awaited, has_api_failed }
+        Self {
+            elapsed: Duration::ZERO,
+            confirm_at: CONFIRM_EVERY,
+            confirmation: Confirmation::Awaited,
+            has_api_failed,
+            is_lengthened: false,
+        }
     }
 
-    pub(super) fn advance(&mut self, step: Duration) {
+    pub(super) fn advance(&mut self, step: Duration, effect: AppEffect) {
+        match effect {
+            AppEffect::Pauses => return,
+            // The wait stays long while the pod follows a probe that passes again.
+            AppEffect::Nothing => {}
+            // A container in a crash loop fails its probe at each start.
+            AppEffect::UsualWait => self.is_lengthened = false,
+            AppEffect::LongWait => self.is_lengthened = true,
+        }
         self.elapsed += step;
     }
 

@@ -74,7 +74,7 @@ fn a_break_restarts_the_time_and_a_drain_ends_it_but_a_deletion_does_not() {
 
 #[test]
 fn a_failing_app_pauses_the_time_until_the_termination_grace_period_has_passed() {
-    for (finding, has_fault) in [(Finding::Failing, false), (Finding::AwaitsKubelet, false), (Finding::Unknown, true)] {
+    for (finding, has_fault) in [(Finding::Missing, false), (Finding::AwaitsKubelet, false), (Finding::Unknown, true)] {
         let mut leader = excluded(NOT_READY);
         leader.run(6);
         leader.detect(Unconfirmed, finding);
@@ -155,9 +155,103 @@ fn a_suspect_waits_longer_unless_a_ready_standby_is_not_suspect() {
         leader.elect();
     }
 
-    assert!(leader.is_suspect());
     leader.set_pod(None);
+    leader.run(149);
+    assert!(leader.is_suspect());
+    leader.run(1);
     assert!(!leader.is_suspect());
+}
+
+#[test]
+fn a_passing_check_ends_only_the_pauses_that_no_other_rule_would_end() {
+    use Finding::{AwaitsKubelet, KubeletProbeFailed, Missing, OwnProbeFailed};
+    use Standbys::{Unlisted, WithReadiness};
+    for (standbys, finding, exclusion, expected) in [
+        (WithReadiness, Missing, Some(NOT_READY), Some(15)),
+        (Unlisted, Missing, Some(NOT_READY), Some(15)),
+        (Unlisted, KubeletProbeFailed, Some(NOT_READY), Some(60)),
+        (WithReadiness, KubeletProbeFailed, Some(NOT_READY), None),
+        (Unlisted, OwnProbeFailed, Some(NOT_READY), None),
+        (Unlisted, AwaitsKubelet, Some(NOT_READY), None),
+        (Unlisted, Missing, Some(Exclusion::Terminating), None),
+        (Unlisted, Missing, None, None),
+        (Unlisted, KubeletProbeFailed, None, None),
+    ] {
+        for (is_checked_sidecar, has_app_fault) in [(true, false), (true, true), (false, false)] {
+            let mut leader = excluded(NOT_READY);
+            leader.machine.rules = Rules { standbys, is_checked_sidecar, ..leader.machine.rules.clone() };
+            leader.situation.has_app_fault = has_app_fault;
+            leader.detect(Unconfirmed, finding);
+            leader.set_pod(exclusion.clone());
+
+            let expected = if is_checked_sidecar && !has_app_fault { expected } else { None };
+            assert_eq!(leader.wait(), expected, "{standbys:?}, {finding:?}, {exclusion:?}");
+        }
+    }
+}
+
+#[test]
+fn a_crash_shortens_the_wait_of_a_failing_probe_on_a_lease_but_a_recovery_does_not() {
+    for (grace, then, expected) in [(60, Finding::Working, 40), (15, Finding::Working, 10), (60, Finding::Missing, 1)] {
+        let mut leader = excluded(NOT_READY);
+        let rules = leader.machine.rules.clone();
+        leader.machine.rules =
+            Rules { standbys: Standbys::Unlisted, is_checked_sidecar: true, app_grace: grace * SECOND, ..rules };
+        leader.detect(ProbeFailed, Finding::KubeletProbeFailed);
+        assert_eq!(leader.run(20), None);
+
+        leader.detect(Unconfirmed, then);
+        assert_eq!(leader.wait(), Some(expected));
+    }
+}
+
+#[test]
+fn without_the_role_in_the_selector_another_kubernetes_node_counts_for_more_than_priority() {
+    let on = |node: Option<&str>, mut replica: ReplicaInfo| {
+        replica.reachability.kubernetes_node = node.map(str::to_owned);
+        replica
+    };
+    let near = || on(Some("own"), standby("near", "high", "old"));
+    let far = |node| on(node, standby("far", "low", "old"));
+
+    for (selects_role, own_node, other, expected) in [
+        (false, Some("own"), far(Some("other")), "far"),
+        (false, Some("own"), far(None), "far"),
+        (false, Some("own"), far(Some("own")), "near"),
+        (false, Some("own"), suspect(far(Some("other")), 1), "near"),
+        (false, None, far(None), "near"),
+        (true, Some("own"), far(Some("other")), "near"),
+    ] {
+        let mut leader = excluded(NOT_READY);
+        leader.machine.rules.selects_role = selects_role;
+        leader.situation.pod.as_mut().unwrap().kubernetes_node = own_node.map(str::to_owned);
+        leader.list(vec![near(), other]);
+
+        assert_eq!(leader.wait(), Some(15));
+        assert_eq!(leader.successor.as_deref(), Some(expected));
+    }
+}
+
+#[test]
+fn an_unpublished_leader_that_cannot_read_its_pod_says_so_and_keeps_the_lock() {
+    let in_service = Membership { is_ready: true, ..Membership::default() };
+    for (pod, unpublished) in [
+        (None, Some(Publication::Label)),
+        (Some(in_service), Some(Publication::Condition)),
+        (Some(Membership::unfit(Exclusion::RoleMissing)), Some(Publication::Label)),
+        (Some(Membership::unfit(Exclusion::RoleMissing)), None),
+    ] {
+        let mut leader = Replica::new(None, vec![old()]);
+        leader.situation.pod = pod;
+        leader.situation.unpublished = unpublished;
+        leader.api = Err("timeout".to_owned());
+        leader.run(5);
+        assert_eq!(leader.machine.unready(), None);
+
+        assert_eq!(leader.wait(), None);
+        assert_eq!(leader.machine.unready().is_some(), unpublished.is_some());
+        assert_eq!(leader.machine.fault().is_some_and(|fault| !fault.is_starting), unpublished.is_some());
+    }
 }
 
 #[test]

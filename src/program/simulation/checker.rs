@@ -1,0 +1,394 @@
+//! The checks of every history. They read the model's facts, and of a sidecar only what its users can see.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use super::bounds::{self, CLEARED_AS_LEADER, History, MARGIN, MAX_UNREACHABLE_HANDOVERS_PER_HOUR, Obstacle};
+use super::fault::Fault;
+use super::limit::Limit;
+use super::pod::PodFacts;
+use super::pod_object::PodObject;
+use super::publisher::{PAUSE_AFTER_REJECTION, REQUEST_TIMEOUT};
+use super::replica::Replica;
+use super::setup::{Backend, Check, Setup};
+use super::sidecar::Sidecar;
+use crate::clock::Moment;
+use redleader_core::reply::Token;
+
+/// The time in which the probes and the sidecars notice that a fault has ended.
+const SETTLES_IN: Duration = Duration::from_secs(10);
+/// The time from which an outage that a limit allows is counted as an occurrence of that limit.
+const NOTABLE_OUTAGE: Duration = Duration::from_secs(30);
+/// The shortest time in which a leader can find that its pod is unreadable: 5 s until the GET, and its timeout.
+const FIRST_CONFIRMATION: Duration = Duration::from_secs(6).saturating_add(REQUEST_TIMEOUT);
+
+/// The property that a history has violated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Property {
+    OneLeader,
+    /// If some replica would give the Service a working endpoint, the Service gets one in time.
+    Serves,
+    /// A healthy leader that begins to drain keeps the lock until its app exits.
+    DrainKeepsLock,
+    /// Without a fault, the lock stays.
+    LockStays,
+    /// Without a fault, `resign` moves the lock to a standby that is not suspect.
+    ResignMoves,
+    /// Handovers with the cause `unreachable` are rare.
+    HandoverRate,
+    /// A leader reports itself unready if its pod lacks a label or condition, and not while it serves.
+    Reports,
+}
+
+#[derive(Debug)]
+pub(super) struct Violation {
+    pub(super) property: Property,
+    pub(super) text: String,
+}
+
+pub(super) type Verdict = Result<(), Violation>;
+
+pub(super) fn ensure(holds: bool, property: Property, text: impl FnOnce() -> String) -> Verdict {
+    if holds { Ok(()) } else { Err(Violation { property, text: text() }) }
+}
+
+/// The past of one replica.
+#[derive(Clone, Copy, Debug, Default)]
+struct Past {
+    /// True from a handover as an unreachable leader until the manual's rules must have ended the suspicion.
+    may_be_suspect: bool,
+    /// The number of such handovers since it was last in the Service, or another replica led.
+    handovers_in_a_row: u32,
+    disturbed_at: Moment,
+    lacked_api_at: Option<Moment>,
+}
+
+/// One leadership.
+#[derive(Clone, Copy, Debug)]
+struct Term {
+    replica: usize,
+    token: Token,
+    elected_at: Moment,
+    was_healthy: bool,
+    was_ready: bool,
+    had_failing_probe: bool,
+    /// True if the pod has shown this leadership in its label or condition.
+    was_published: bool,
+    object: PodObject,
+    /// The time of the last change of `object`.
+    changed_at: Moment,
+    /// The last time at which the leader drained, or the pod had the labels and the condition that the Service needs.
+    complete_at: Moment,
+    /// The last time at which the leader reported itself unready.
+    reported_at: Option<Moment>,
+    /// True from the start of a drain that found the leader healthy, until its app exits or another fault ends it.
+    is_protected: bool,
+    /// True if the leader serves without a fault, or did so until only the API server became unavailable.
+    is_settled: bool,
+    is_resigning: bool,
+}
+
+pub(super) struct Checker {
+    setup: Setup,
+    pasts: Vec<Past>,
+    term: Option<Term>,
+    /// The time of the last election or step-down.
+    turned_at: Moment,
+    faults_changed_at: Moment,
+    /// The last time at which the Service had a working endpoint, and at which it had none.
+    served_at: Moment,
+    unserved_at: Moment,
+    /// The number of leaderships that have begun since the faults changed, or the Service was served.
+    turns: usize,
+    unreachable_handovers: VecDeque<Moment>,
+    /// The limits that this history has met.
+    pub(super) limits: BTreeSet<Limit>,
+}
+
+impl Checker {
+    pub(super) fn new(setup: Setup, now: Moment) -> Self {
+        Self {
+            setup,
+            pasts: vec![Past::default(); setup.replicas],
+            term: None,
+            turned_at: now,
+            faults_changed_at: now,
+            served_at: now,
+            unserved_at: now,
+            turns: 0,
+            unreachable_handovers: VecDeque::new(),
+            limits: BTreeSet::new(),
+        }
+    }
+
+    pub(super) const fn note_change(&mut self, now: Moment) {
+        self.faults_changed_at = now;
+        self.turns = 0;
+    }
+
+    /// Forgets what only the replica's previous process knew.
+    pub(super) fn note_start(&mut self, replica: usize) {
+        self.pasts[replica].may_be_suspect = false;
+        self.pasts[replica].handovers_in_a_row = 0;
+    }
+
+    pub(super) const fn note_resign(&mut self) {
+        if let Some(term) = &mut self.term {
+            term.is_resigning = true;
+        }
+    }
+
+    pub(super) fn note_unreachable_handover(&mut self, replica: usize, now: Moment) -> Verdict {
+        self.pasts[replica].may_be_suspect = true;
+        self.pasts[replica].handovers_in_a_row += 1;
+
+        self.unreachable_handovers.retain(|at| now.since(*at) < Duration::from_hours(1));
+        self.unreachable_handovers.push_back(now);
+        let count = self.unreachable_handovers.len();
+        ensure(count <= MAX_UNREACHABLE_HANDOVERS_PER_HOUR, Property::HandoverRate, || {
+            format!("{count} handovers with the cause unreachable within an hour")
+        })
+    }
+
+    pub(super) fn may_be_suspect(&self, replica: usize) -> bool {
+        self.pasts[replica].may_be_suspect
+    }
+
+    /// Returns true if no replica has had a fault for so long that all must have published their roles.
+    pub(super) fn is_quiet(&self, now: Moment) -> bool {
+        self.undisturbed_for(now) >= PAUSE_AFTER_REJECTION + SETTLES_IN && self.served_at == now
+    }
+
+    fn undisturbed_for(&self, now: Moment) -> Duration {
+        self.pasts.iter().map(|past| now.since(past.disturbed_at)).min().unwrap()
+    }
+
+    /// Checks the state at the end of a tick.
+    pub(super) fn check(&mut self, replicas: &[Replica], is_served: bool, now: Moment) -> Verdict {
+        for (past, replica) in self.pasts.iter_mut().zip(replicas) {
+            if !replica.pod.is_undisturbed() {
+                past.disturbed_at = now;
+            }
+            if !replica.pod.faults.reaches_api() {
+                past.lacked_api_at = Some(now);
+            }
+        }
+
+        self.follow_leader(replicas, now)?;
+        if is_served {
+            self.served_at = now;
+            self.turns = 0;
+        } else {
+            self.unserved_at = now;
+            self.check_outage(replicas, now)?;
+        }
+
+        let Some(term) = self.term else { return Ok(()) };
+        self.check_report(&term, &replicas[term.replica], now)
+    }
+
+    fn follow_leader(&mut self, replicas: &[Replica], now: Moment) -> Verdict {
+        let mut leaders = replicas.iter().enumerate().filter_map(|(at, replica)| Some((at, replica.token(now)?)));
+        let leader = leaders.next();
+        ensure(leaders.next().is_none(), Property::OneLeader, || "two replicas lead".to_owned())?;
+
+        if let Some(ended) = self.term.take_if(|term| leader != Some((term.replica, term.token))) {
+            self.turned_at = now;
+            self.check_step_down(&ended, &replicas[ended.replica].pod, now)?;
+        }
+
+        let Some((replica, token)) = leader else { return Ok(()) };
+        let pod = &replicas[replica].pod;
+        if self.term.is_none() {
+            self.turned_at = now;
+            self.turns += 1;
+        }
+        let mut term = self.term.unwrap_or(Term {
+            replica,
+            token,
+            elected_at: now,
+            was_healthy: false,
+            was_ready: false,
+            had_failing_probe: false,
+            was_published: false,
+            object: pod.object,
+            changed_at: now,
+            complete_at: now,
+            reported_at: None,
+            is_protected: false,
+            is_settled: false,
+            is_resigning: false,
+        });
+        if replicas[replica].sidecar.as_ref().and_then(Sidecar::unready).is_some() {
+            term.reported_at = Some(now);
+        }
+        self.update_term(&mut term, pod, now);
+        self.update_suspects(&term, pod, now);
+        self.term = Some(term);
+        Ok(())
+    }
+
+    fn update_term(&self, term: &mut Term, pod: &PodFacts, now: Moment) {
+        let is_healthy = now.since(self.pasts[term.replica].disturbed_at) >= SETTLES_IN;
+        let is_serving = pod.object.is_endpoint(self.setup);
+        term.was_healthy |= is_healthy && is_serving;
+        term.was_ready |= pod.object.status.is_ready && pod.faults.reaches_api();
+        term.had_failing_probe = !is_serving && (term.had_failing_probe || pod.object.status.has_failing_probe());
+        term.was_published |= pod.object.published == Some(term.token);
+        term.is_settled = is_serving && (is_healthy || term.is_settled && pod.faults.are_only_about_api());
+        if !pod.is_draining() {
+            term.is_protected = is_healthy && is_serving;
+        }
+
+        if std::mem::replace(&mut term.object, pod.object) != pod.object {
+            term.changed_at = now;
+        }
+        if pod.is_draining() || !pod.object.lacks_label_or_condition(self.setup) {
+            term.complete_at = now;
+        }
+
+        let loses_lease = self.setup.backend == Backend::Lease && !pod.faults.reaches_api();
+        term.is_protected &= !loses_lease && pod.app_runs();
+    }
+
+    fn update_suspects(&mut self, term: &Term, pod: &PodFacts, now: Moment) {
+        let led_for = now.since(term.elected_at).saturating_sub(self.setup.ttl());
+        // A leader knows that it is in the Service only if it can read its pod.
+        let is_in_service = pod.object.is_endpoint(self.setup)
+            && pod.faults.reaches_api()
+            && now.since(term.changed_at) > REQUEST_TIMEOUT;
+
+        for (replica, past) in self.pasts.iter_mut().enumerate() {
+            let is_leader = replica == term.replica;
+            let has_followed = past.lacked_api_at.is_none_or(|at| at < term.elected_at);
+            if is_in_service && is_leader || !is_leader && has_followed && !led_for.is_zero() {
+                past.handovers_in_a_row = 0;
+            }
+
+            let is_cleared = if is_leader {
+                is_in_service && led_for >= CLEARED_AS_LEADER
+            } else {
+                has_followed && led_for >= bounds::cleared_as_standby(self.setup)
+            };
+            past.may_be_suspect &= !is_cleared;
+        }
+    }
+
+    fn check_step_down(&mut self, term: &Term, pod: &PodFacts, now: Moment) -> Verdict {
+        if term.is_resigning {
+            return Ok(());
+        }
+
+        let is_still_working = pod.app_runs() && !pod.has(Fault::SidecarDies);
+        if term.is_protected && pod.is_draining() && is_still_working {
+            ensure(self.setup.check == Check::File, Property::DrainKeepsLock, || {
+                format!("{} has lost the lock while it drains, and its app still works", pod.name)
+            })?;
+            self.limits.insert(Limit::FileCheck);
+        }
+
+        let has_recovered = self.undisturbed_for(now).min(now.since(self.unserved_at)) >= SETTLES_IN;
+        ensure(!has_recovered, Property::LockStays, || format!("{} has lost the lock without a fault", pod.name))
+    }
+
+    fn check_outage(&mut self, replicas: &[Replica], now: Moment) -> Verdict {
+        let candidates = Vec::from_iter((0..replicas.len()).filter(|at| replicas[*at].pod.would_serve(self.setup)));
+        if candidates.is_empty() {
+            return Ok(());
+        }
+
+        let mut since = self.faults_changed_at.max(self.served_at).max(self.turned_at);
+        let mut obstacle = Ok(Obstacle::Vacancy);
+        if let Some(term) = &self.term {
+            since = since.max(term.changed_at);
+            obstacle = Obstacle::of(&replicas[term.replica].pod, self.setup);
+        }
+
+        let is_unknown = |at: &usize| self.setup.reads_status() && !replicas[*at].pod.faults.reaches_api();
+        if obstacle.is_ok() && candidates.iter().all(is_unknown) {
+            obstacle = Err(Limit::StandbyWithoutApi);
+        }
+
+        let lasted = now.since(since);
+        let obstacle = match obstacle {
+            Ok(obstacle) => obstacle,
+            Err(limit) => {
+                self.limits.extend((lasted >= NOTABLE_OUTAGE).then_some(limit));
+                return Ok(());
+            }
+        };
+
+        let history = self.history(&candidates, now);
+        let bound = obstacle.bound(self.setup, history);
+        let name = &replicas[candidates[0]].pod.name;
+        ensure(lasted <= bound, Property::Serves, || {
+            format!("{name} would serve, but {obstacle:?} has lasted longer than {bound:?}, with {history:?}")
+        })?;
+
+        if self.turns > replicas.len() && candidates.iter().all(|at| self.may_be_suspect(*at)) {
+            self.limits.insert(Limit::SuspectGoesLast);
+            return Ok(());
+        }
+
+        // Each replica may need one turn to find out that it does not serve.
+        ensure(self.turns <= replicas.len(), Property::Serves, || {
+            format!("{name} would serve, but {} other leaderships have begun", self.turns)
+        })
+    }
+
+    fn history(&self, candidates: &[usize], now: Moment) -> History {
+        let is_recovering = |at: &usize| {
+            self.faults_changed_at.since(self.pasts[*at].disturbed_at) < self.setup.usable_grace() + SETTLES_IN
+        };
+        let Some(term) = &self.term else {
+            return History { is_recovering: candidates.iter().all(is_recovering), ..History::default() };
+        };
+
+        let past = &self.pasts[term.replica];
+        let knows_better =
+            self.setup.backend == Backend::Redis && !candidates.iter().all(|at| self.may_be_suspect(*at));
+        let outage_began = self.served_at.max(term.elected_at);
+        History {
+            led_for: now.since(term.elected_at),
+            was_healthy: term.was_healthy,
+            was_ready: term.was_ready,
+            had_failing_probe: term.had_failing_probe,
+            has_suspects_wait: past.may_be_suspect && !knows_better,
+            returns: past.handovers_in_a_row,
+            had_no_api: past.lacked_api_at.is_some_and(|at| outage_began.since(at) <= Duration::from_mins(1)),
+            is_recovering: is_recovering(&term.replica),
+        }
+    }
+
+    fn check_report(&mut self, term: &Term, leader: &Replica, now: Moment) -> Verdict {
+        let Replica { pod, sidecar: Some(sidecar), .. } = leader else { return Ok(()) };
+
+        if term.is_settled && self.served_at == now {
+            let reason = sidecar.unready();
+            return ensure(reason.is_none(), Property::Reports, || {
+                format!("{} serves, but reports {reason:?}", pod.name)
+            });
+        }
+
+        let is_overdue = now.since(term.complete_at) >= self.setup.usable_grace().max(FIRST_CONFIRMATION);
+        if !is_overdue || term.reported_at == Some(now) {
+            return Ok(());
+        }
+
+        let is_unpublished = self.setup.needs_patch() && !term.was_published && pod.object.published.is_none();
+        let lacked_api =
+            self.pasts[term.replica].lacked_api_at.is_some_and(|at| now.since(at) < FIRST_CONFIRMATION + MARGIN);
+        let limit = if !self.setup.has_selector {
+            Limit::NoSelector
+        } else if term.reported_at.is_some_and(|at| now.since(at) < FIRST_CONFIRMATION) {
+            Limit::ReportGap
+        } else if lacked_api && !is_unpublished {
+            Limit::NoApiAccess
+        } else {
+            let text = format!("{} lacks a label or condition, but does not report itself unready", pod.name);
+            return Err(Violation { property: Property::Reports, text });
+        };
+        self.limits.insert(limit);
+        Ok(())
+    }
+}

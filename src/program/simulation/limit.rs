@@ -1,0 +1,55 @@
+//! The exceptions from the checks. The manual states each.
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Limit {
+    /// The app fails while its pod stays in the Service, and no probe or check notices.
+    Unobserved,
+    /// A leader that drains keeps the lock, because its app may still be working.
+    Draining,
+    /// Without the selector, a leader does not notice that its pod is not in the Service.
+    NoSelector,
+    /// A leader without access to the API server does not notice changes of its pod.
+    NoApiAccess,
+    /// A standby without access to the API server may not know that it is ready.
+    StandbyWithoutApi,
+    /// On a Lease, a probe that the sidecar runs itself ends no leadership.
+    OwnProbeOnLease,
+    /// A `file:` check ends the leadership of a replica that drains.
+    FileCheck,
+    /// A plain `resign` does not move the lock to a suspect.
+    ResignToSuspect,
+    /// A suspect has no precedence in an election over a replica whose app fails.
+    SuspectGoesLast,
+    /// A leader whose app has recovered needs a new confirmation until it reports an exclusion.
+    ReportGap,
+}
+
+impl Limit {
+    pub(super) const ALL: [Self; 10] = [
+        Self::Unobserved,
+        Self::Draining,
+        Self::NoSelector,
+        Self::NoApiAccess,
+        Self::StandbyWithoutApi,
+        Self::OwnProbeOnLease,
+        Self::FileCheck,
+        Self::ResignToSuspect,
+        Self::SuspectGoesLast,
+        Self::ReportGap,
+    ];
+
+    /// Returns the page and the heading under which the manual states the limit.
+    pub(super) const fn section(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Unobserved | Self::Draining | Self::NoSelector => {
+                ("docs/guides/automatic-handovers.md", "When it keeps the lock")
+            }
+            Self::NoApiAccess | Self::StandbyWithoutApi | Self::ResignToSuspect | Self::SuspectGoesLast => {
+                ("docs/guides/unreachable-leader.md", "Limits")
+            }
+            Self::ReportGap => ("SPECIFICATION.md", "Reports of an unreachable leader"),
+            Self::OwnProbeOnLease => ("docs/guides/app-failures.md", "Handover to a ready standby"),
+            Self::FileCheck => ("docs/guides/app-failures.md", "Health check"),
+        }
+    }
+}

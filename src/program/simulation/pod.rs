@@ -1,0 +1,97 @@
+//! The facts about one pod, which its sidecar may or may not find out.
+
+use std::time::Duration;
+
+use super::fault::{Fault, Faults};
+use super::pod_object::PodObject;
+use super::setup::{Backend, Check, Setup};
+use crate::clock::Moment;
+
+/// The time from the start of a pod until its app opens its port.
+const APP_START: Duration = Duration::from_secs(4);
+
+/// The app's life without faults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AppPhase {
+    Starting {
+        until: Moment,
+    },
+    Running,
+    /// The app has received SIGTERM. It has closed its port, and works on.
+    Stopping {
+        until: Moment,
+    },
+    Exited,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PodFacts {
+    pub(super) name: String,
+    pub(super) kubernetes_node: usize,
+    pub(super) faults: Faults,
+    pub(super) app: AppPhase,
+    pub(super) object: PodObject,
+}
+
+impl PodFacts {
+    pub(super) fn new(name: String, kubernetes_node: usize, now: Moment) -> Self {
+        let app = AppPhase::Starting { until: now + APP_START };
+        Self { name, kubernetes_node, faults: Faults::default(), app, object: PodObject::default() }
+    }
+
+    pub(super) const fn has(&self, fault: Fault) -> bool {
+        self.faults.has(fault)
+    }
+
+    pub(super) const fn app_runs(&self) -> bool {
+        !matches!(self.app, AppPhase::Exited) && !self.has(Fault::AppCrashes)
+    }
+
+    pub(super) const fn is_port_open(&self) -> bool {
+        matches!(self.app, AppPhase::Running) && !self.has(Fault::AppCrashes) && !self.has(Fault::AppClosesPort)
+    }
+
+    pub(super) const fn passes_probe(&self) -> bool {
+        self.is_port_open() && !self.has(Fault::AppUnready)
+    }
+
+    /// Returns true if the app answers a client's request.
+    pub(super) const fn app_works(&self) -> bool {
+        self.passes_probe() && !self.has(Fault::DependencyFails)
+    }
+
+    pub(super) const fn passes_check(&self, check: Check) -> bool {
+        match check {
+            Check::Off => true,
+            Check::Dependency => !self.has(Fault::DependencyFails),
+            Check::App => self.app_works(),
+            Check::File => matches!(self.app, AppPhase::Running) && !self.has(Fault::DependencyFails),
+        }
+    }
+
+    /// Returns true if `drain` has run, by hand or as the `preStop` hook.
+    pub(super) const fn is_draining(&self) -> bool {
+        self.has(Fault::Drained) || matches!(self.app, AppPhase::Stopping { .. } | AppPhase::Exited)
+    }
+
+    /// Returns true if the pod has no fault, and neither starts nor stops.
+    pub(super) const fn is_undisturbed(&self) -> bool {
+        self.faults.is_empty() && matches!(self.app, AppPhase::Running) && !self.object.is_deleted
+    }
+
+    /// Returns true if the pod would become a working endpoint as the leader.
+    pub(super) fn would_serve(&self, setup: Setup) -> bool {
+        let needs_api = setup.needs_patch() || setup.backend == Backend::Lease;
+        let can_lead =
+            !self.has(Fault::SidecarDies) && !self.is_draining() && (self.faults.reaches_api() || !needs_api);
+
+        let is_second_ready = !self.has(Fault::SecondCrashes) && !(setup.has_probes && self.has(Fault::SecondUnready));
+        let is_blocked = self.has(Fault::MeshUnready) || self.has(Fault::GateClosed);
+        let can_be_ready = self.faults.has_kubelet() && is_second_ready && !is_blocked;
+
+        let can_publish = self.faults.admits_patches() || !setup.needs_patch();
+        let can_match = can_publish && !self.object.lacks_app_label && !self.object.is_deleted;
+
+        self.app_works() && can_lead && can_be_ready && can_match
+    }
+}

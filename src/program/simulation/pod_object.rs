@@ -1,0 +1,103 @@
+//! A pod as the API server stores it.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::setup::{APP_PORT, Mode, Setup};
+use crate::program::kubernetes::pod::Pod;
+use redleader_core::reply::Token;
+
+pub(super) const TERMINATION_GRACE: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum ContainerState {
+    #[default]
+    Stopped,
+    Unready,
+    Ready,
+}
+
+/// The part of the status that the kubelet writes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Status {
+    pub(super) app: ContainerState,
+    pub(super) second: ContainerState,
+    pub(super) mesh: ContainerState,
+    pub(super) is_ready: bool,
+}
+
+impl Status {
+    pub(super) fn has_failing_probe(self) -> bool {
+        [self.app, self.second].contains(&ContainerState::Unready)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct PodObject {
+    pub(super) lacks_app_label: bool,
+    /// The token of the leadership that the role label shows, or the condition in mode `gate`.
+    pub(super) published: Option<Token>,
+    pub(super) status: Status,
+    pub(super) is_deleted: bool,
+}
+
+impl PodObject {
+    /// Returns true if the Service needs a label or condition that the pod lacks.
+    pub(super) const fn lacks_label_or_condition(self, setup: Setup) -> bool {
+        self.lacks_app_label || setup.needs_patch() && self.published.is_none()
+    }
+
+    /// Returns true if the Service sends requests to the pod.
+    pub(super) fn is_endpoint(self, setup: Setup) -> bool {
+        let lacks_role = setup.mode == Mode::Label && self.published.is_none();
+        self.status.is_ready && !self.is_deleted && !self.lacks_app_label && !lacks_role
+    }
+
+    /// Converts the object through its JSON, as the watch does.
+    pub(super) fn to_pod(self, setup: Setup, kubernetes_node: usize) -> Pod {
+        let probe = setup.has_probes.then(|| json!({"tcpSocket": {}}));
+        let Status { app, second, mesh, is_ready } = self.status;
+        let mut conditions = vec![json!({"type": "Ready", "status": if is_ready { "True" } else { "False" }})];
+        let mut metadata = json!({"labels": {}});
+        let mut spec = json!({
+            "nodeName": format!("node-{kubernetes_node}"),
+            "restartPolicy": "Always",
+            "initContainers": [{"name": "mesh", "restartPolicy": "Always"}],
+            "containers": [
+                {"name": "app", "ports": [{"containerPort": APP_PORT}], "readinessProbe": probe},
+                {"name": "second", "readinessProbe": probe},
+            ],
+        });
+
+        if !self.lacks_app_label {
+            metadata["labels"]["app"] = json!("web");
+        }
+        if self.is_deleted {
+            metadata["deletionTimestamp"] = json!("2030-01-01T00:00:00Z");
+            metadata["deletionGracePeriodSeconds"] = json!(TERMINATION_GRACE.as_secs());
+        }
+
+        if setup.mode == Mode::Gate {
+            spec["readinessGates"] = json!([{"conditionType": "redleader.dev/leader"}]);
+            conditions.extend(self.published.map(|token| {
+                json!({"type": "redleader.dev/leader", "status": "True", "message": format!("leads with token {token}")})
+            }));
+        } else if let Some(token) = self.published {
+            metadata["labels"]["redleader.dev/role"] = json!("leader");
+            metadata["annotations"] = json!({"redleader.dev/token": token.to_string()});
+        }
+
+        let status = json!({
+            "conditions": conditions,
+            "initContainerStatuses": [container_status("mesh", mesh)],
+            "containerStatuses": [container_status("app", app), container_status("second", second)],
+        });
+        serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
+    }
+}
+
+fn container_status(name: &str, state: ContainerState) -> Value {
+    let phase = if state == ContainerState::Stopped { "waiting" } else { "running" };
+    json!({"name": name, "ready": state == ContainerState::Ready, "state": {phase: {}}})
+}

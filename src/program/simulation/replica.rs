@@ -1,0 +1,85 @@
+//! A pod with its kubelet and its sidecar.
+
+use std::time::Duration;
+
+use super::fault::Fault;
+use super::kubelet::Kubelet;
+use super::pod::{AppPhase, PodFacts};
+use super::pod_object::TERMINATION_GRACE;
+use super::setup::Setup;
+use super::sidecar::Sidecar;
+use crate::clock::Moment;
+use redleader_core::reply::Token;
+use redleader_core::request::Request;
+
+/// The time for which an app works on after SIGTERM. The kubelet kills the slower one.
+pub(super) const STOP_TIMES: [Duration; 2] = [Duration::from_secs(20), Duration::from_mins(5)];
+
+pub(super) struct Replica {
+    pub(super) pod: PodFacts,
+    /// The process, unless it has been killed.
+    pub(super) sidecar: Option<Sidecar>,
+    kubelet: Kubelet,
+    /// The time that the app needs to stop, once the pod is deleted.
+    pub(super) stop_time: Duration,
+}
+
+impl Replica {
+    pub(super) fn new(pod: PodFacts) -> Self {
+        Self { pod, sidecar: None, kubelet: Kubelet::default(), stop_time: Duration::ZERO }
+    }
+
+    /// Returns the token of the replica's leadership, unless that has begun to end.
+    pub(super) fn token(&self, now: Moment) -> Option<Token> {
+        self.sidecar.as_ref()?.token(now)
+    }
+
+    pub(super) fn send(&mut self, request: &Request, now: Moment) {
+        if let Some(sidecar) = &mut self.sidecar {
+            sidecar.election.send(request, now);
+        }
+    }
+
+    /// Returns true if the pod's containers have all exited.
+    pub(super) fn has_terminated(&self) -> bool {
+        let holds_lock = self.sidecar.as_ref().is_some_and(|sidecar| sidecar.election.leadership.belief.is_some());
+        self.pod.app == AppPhase::Exited && !holds_lock
+    }
+
+    /// Advances the app, the kubelet and the sidecar's observers. Returns true if the app has entered another phase.
+    pub(super) fn tick(&mut self, setup: Setup, now: Moment) -> bool {
+        let before = self.pod.app;
+        self.advance_app(now);
+
+        let is_sidecar_ready = self.sidecar.as_ref().is_some_and(|sidecar| sidecar.passes_probe(now));
+        self.kubelet.sync(&mut self.pod, setup, is_sidecar_ready, now);
+        if !self.pod.has(Fault::ApiOutage) {
+            self.pod.object.lacks_app_label = self.pod.has(Fault::LabelRemoved);
+        }
+
+        if let Some(sidecar) = &mut self.sidecar {
+            // An operator may drain a process again that has restarted.
+            if self.pod.is_draining() != sidecar.election.leadership.draining {
+                sidecar.election.send(if self.pod.is_draining() { &Request::Drain } else { &Request::Undrain }, now);
+            }
+            sidecar.observe(&mut self.pod, now);
+        }
+        self.pod.app != before
+    }
+
+    fn advance_app(&mut self, now: Moment) {
+        let is_terminated_by_kubelet = self.pod.object.is_deleted && self.pod.faults.has_kubelet();
+        match self.pod.app {
+            AppPhase::Starting { .. } | AppPhase::Running if is_terminated_by_kubelet => {
+                self.pod.app = AppPhase::Stopping { until: now + self.stop_time.min(TERMINATION_GRACE) };
+            }
+            AppPhase::Starting { until } if now >= until => self.pod.app = AppPhase::Running,
+            // The kubelet sends SIGTERM to a native sidecar after the app has exited.
+            AppPhase::Stopping { until } if now >= until => {
+                self.pod.app = AppPhase::Exited;
+                self.send(&Request::Shutdown, now);
+            }
+            AppPhase::Starting { .. } | AppPhase::Running | AppPhase::Stopping { .. } | AppPhase::Exited => {}
+        }
+    }
+}

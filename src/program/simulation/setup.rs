@@ -1,0 +1,147 @@
+//! The installs that are simulated, with the flags that the chart gives each.
+
+use std::time::Duration;
+
+use crate::program::cli::{Command, parse_from};
+use crate::program::config::Config;
+
+pub(super) const APP_PORT: u16 = 8080;
+pub(super) const USUAL_GRACE: Duration = Duration::from_mins(1);
+pub(super) const SHORT_GRACE: Duration = Duration::from_secs(10);
+
+/// The way in which the Service selects the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    Label,
+    /// Mode `readiness` with `publish.label`.
+    Readiness,
+    /// Mode `readiness` without it, in which detection does not read the pod's status.
+    PlainReadiness,
+    Gate,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Backend {
+    Redis,
+    Lease,
+}
+
+/// The subject of `--app-ready`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Check {
+    Off,
+    /// It keeps passing whatever happens to the pod's containers.
+    Dependency,
+    /// It sends a request to the app.
+    App,
+    /// The app creates a file when it has started, and removes it when it begins to stop.
+    File,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Setup {
+    pub(super) mode: Mode,
+    pub(super) backend: Backend,
+    pub(super) check: Check,
+    /// True if the app and the second container have readiness probes.
+    pub(super) has_probes: bool,
+    pub(super) has_selector: bool,
+    /// The last replica has a Kubernetes node of its own, and the others share one.
+    pub(super) replicas: usize,
+    /// True if each replica has a lower priority than the one before it.
+    pub(super) has_priorities: bool,
+    pub(super) app_grace: Duration,
+}
+
+impl Setup {
+    /// The chart's defaults, with two replicas.
+    pub(super) const USUAL: Self = Self {
+        mode: Mode::Label,
+        backend: Backend::Redis,
+        check: Check::Off,
+        has_probes: true,
+        has_selector: true,
+        replicas: 2,
+        has_priorities: false,
+        app_grace: USUAL_GRACE,
+    };
+
+    /// Returns every combination of mode, backend, check, probes and selector.
+    pub(super) fn all() -> Vec<Self> {
+        let mut all = vec![Self::USUAL];
+        let modes = [Mode::Label, Mode::Readiness, Mode::PlainReadiness, Mode::Gate];
+        all = vary(&all, modes, |setup, mode| Self { mode, ..setup });
+        all = vary(&all, [Backend::Redis, Backend::Lease], |setup, backend| Self { backend, ..setup });
+        all = vary(&all, [Check::Off, Check::Dependency, Check::App, Check::File], |setup, check| Self {
+            check,
+            ..setup
+        });
+        all = vary(&all, [true, false], |setup, has_probes| Self { has_probes, ..setup });
+        vary(&all, [true, false], |setup, has_selector| Self { has_selector, ..setup })
+    }
+
+    /// Returns true if detection reads the pod's status.
+    pub(super) fn reads_status(self) -> bool {
+        self.mode != Mode::PlainReadiness
+    }
+
+    /// Returns true if a leader enters the Service only after a patch of its pod.
+    pub(super) const fn needs_patch(self) -> bool {
+        matches!(self.mode, Mode::Label | Mode::Gate)
+    }
+
+    /// Parses the flags of a sidecar. Each replica replaces the identity and the priority.
+    pub(super) fn config(self) -> Config {
+        let mut flags = vec![
+            "redleader run --pod-name=pod --pod-namespace=shop --pod-uid=1 --grace=3s".to_owned(),
+            format!("--app-detect={APP_PORT} --app-grace={}s", self.usable_grace().as_secs()),
+        ];
+        let mut add = |words: &str| flags.push(words.to_owned());
+
+        add(match self.backend {
+            Backend::Redis => "--lock=job --redis=redis://a,redis://b,redis://c",
+            Backend::Lease => "--lease=shop/job",
+        });
+        add(match self.mode {
+            Mode::Label => "--kube-label=on --handover-delay=1500ms",
+            Mode::Readiness => "--kube-label=on --handover-delay=3s",
+            Mode::PlainReadiness => "--handover-delay=3s",
+            Mode::Gate => "--kube-condition=on --handover-delay=3s",
+        });
+        add(match self.check {
+            Check::Off => "",
+            Check::Dependency => "--app-ready=exec:true",
+            Check::App => "--app-ready=http://127.0.0.1:8080/ready",
+            Check::File => "--app-ready=file:/run/ready",
+        });
+
+        if self.has_probes && !self.reads_status() {
+            add(r#"--app-readiness-probe={"httpGet":{"port":8080},"periodSeconds":2}"#);
+        }
+        if self.has_selector {
+            let role = if self.mode == Mode::Label { ",redleader.dev/role=leader" } else { "" };
+            add(&format!("--kube-service-selector=app=web{role}"));
+        }
+
+        let line = flags.join(" ");
+        let cli = parse_from(line.split_whitespace().map(Into::into)).unwrap_or_else(|stop| panic!("{}", stop.text));
+        let Command::Run(args) = cli.command else { unreachable!("the subcommand is run") };
+        Config::from_args(&args).unwrap_or_else(|err| panic!("{line}: {err}"))
+    }
+
+    /// Returns the app grace, which cannot be shorter than the TTL.
+    pub(super) fn usable_grace(self) -> Duration {
+        self.app_grace.max(self.ttl())
+    }
+
+    pub(super) const fn ttl(self) -> Duration {
+        match self.backend {
+            Backend::Redis => Duration::from_secs(8),
+            Backend::Lease => Duration::from_secs(15),
+        }
+    }
+}
+
+fn vary<T: Copy, const N: usize>(setups: &[Setup], values: [T; N], set: impl Fn(Setup, T) -> Setup) -> Vec<Setup> {
+    setups.iter().flat_map(|setup| values.map(|value| set(*setup, value))).collect()
+}

@@ -1,0 +1,313 @@
+//! One sidecar process. Each method is a task of the real one, and calls the same decisions in the same order.
+
+use std::collections::BTreeSet;
+
+use super::backend::Election;
+use super::fault::Fault;
+use super::kubelet::{PROBE_PERIOD, Prober};
+use super::pod::PodFacts;
+use super::pod_object::PodObject;
+use super::publisher::{Publisher, REQUEST_TIMEOUT};
+use super::setup::{APP_PORT, Mode, Setup};
+use crate::api_code::Code;
+use crate::api_server::failure::Failure;
+use crate::backend::redis::node::subscription::listing::Listing;
+use crate::backend::redis::replica_info::ReplicaInfo;
+use crate::clock::Moment;
+use crate::driver::description::{Findings, Profile};
+use crate::driver::unready::Unready;
+use crate::program::app_health::AppReady;
+use crate::program::app_health::assessment::{Inputs, assess};
+use crate::program::app_health::cause::CheckFault;
+use crate::program::app_health::container_probes::ProbeResult;
+use crate::program::app_health::detection::Detection;
+use crate::program::app_health::machine::{Action, HealthMachine, Observation, ReplicaState};
+use crate::program::app_health::presence::Presence;
+use crate::program::app_health::readiness::{AppCondition, AppReadiness};
+use crate::program::auto_handover::Rules;
+use crate::program::auto_handover::machine::{Handover, HandoverMachine, Holder, Report, Situation};
+use crate::program::config::Config;
+use crate::program::kubernetes::AppContainer;
+use crate::program::kubernetes::last_reply::LastReply;
+use crate::program::kubernetes::membership_tracker::{Answers, MembershipTracker};
+use crate::program::kubernetes::pod::Pod;
+use redleader_core::name::Identity;
+use redleader_core::reply::Token;
+use redleader_core::request::Request;
+
+/// The pod as the watch has last shown it.
+struct Watched {
+    object: PodObject,
+    pod: Pod,
+    containers: Vec<AppContainer>,
+}
+
+/// The app's readiness probe, while the sidecar runs it itself.
+struct OwnProbe {
+    prober: Prober,
+    failed_at: Moment,
+}
+
+pub(super) struct Sidecar {
+    setup: Setup,
+    ready: AppReady,
+    profile: Profile,
+    pub(super) election: Election,
+    publisher: Publisher,
+    watched: Option<Watched>,
+    api_unavailable_at: Option<Moment>,
+
+    health: HealthMachine,
+    next_check: Moment,
+    detection: Detection,
+    next_detection: Moment,
+    own_probe: Option<OwnProbe>,
+    condition: AppCondition,
+    awaits_app: bool,
+
+    /// The automatic handovers, which need Redis nodes or the selector.
+    handovers: Option<HandoverMachine>,
+    tracker: Option<MembershipTracker>,
+    /// The time at which the GET in flight fails. The task of the handovers waits for it.
+    get_fails_at: Option<Moment>,
+    report: Report,
+    unready: Unready,
+}
+
+impl Sidecar {
+    pub(super) fn start(setup: Setup, config: &Config, name: &str, rank: u8, seed: u64, now: Moment) -> Self {
+        let identity = Identity::parse(name).unwrap();
+        let ready = config.app_ready.clone().unwrap();
+        Self {
+            setup,
+            election: Election::new(config, setup.backend, identity.clone(), rank, seed, now),
+            profile: Profile { identity, rank, zone: None, revision: None, started: now },
+            publisher: Publisher::new(now),
+            watched: None,
+            api_unavailable_at: None,
+            health: HealthMachine::new(config.watched_app.clone(), Some(&ready), now),
+            next_check: now,
+            detection: Detection::new(&ready, now),
+            next_detection: now,
+            own_probe: None,
+            condition: AppCondition::default(),
+            awaits_app: false,
+            handovers: Rules::of(config).map(HandoverMachine::new),
+            tracker: config.kubernetes.as_ref().and_then(MembershipTracker::of),
+            get_fails_at: None,
+            report: Report::default(),
+            unready: Unready::default(),
+            ready,
+        }
+    }
+
+    /// Returns the token of this replica's leadership, unless that has begun to end.
+    pub(super) fn token(&self, now: Moment) -> Option<Token> {
+        let belief = self.election.leadership.belief.as_ref()?;
+        belief.over(now).is_none().then_some(belief.token)
+    }
+
+    /// Returns the reason behind the gauge `redleader_unready`.
+    pub(super) fn unready(&self) -> Option<String> {
+        self.unready.reason()
+    }
+
+    /// Returns the result of the kubelet's probe of `/routez` or `/readyz`.
+    pub(super) fn passes_probe(&self, now: Moment) -> bool {
+        let has_started = self.election.leadership.quorum_seen.is_some() && !self.awaits_app;
+        let is_routable_standby = self.setup.mode == Mode::Label && has_started && !self.publisher.may_be_labelled;
+        self.token(now).is_some() || is_routable_standby
+    }
+
+    /// Returns the row that a leader gets in its listing.
+    pub(super) fn row(&self, now: Moment) -> ReplicaInfo {
+        let findings = Findings {
+            stand_back: self.election.stand_back(now),
+            is_app_ready: self.condition.readiness == AppReadiness::Ready,
+            app_fault: self.health.explanation(now).or_else(|| self.report.fault.clone()),
+            reachability: self.report.reachability.clone(),
+            unready: self.unready(),
+        };
+        ReplicaInfo::parse(&self.profile.row(&self.election.leadership, findings, now).to_string()).unwrap()
+    }
+
+    /// Runs the publisher, the watch, the health check and app detection, if they are due.
+    pub(super) fn observe(&mut self, pod: &mut PodFacts, now: Moment) {
+        self.election.reaches_api = pod.faults.reaches_api();
+        if self.setup.reads_status() {
+            self.publisher.publish(self.token(now), pod, now);
+        }
+        self.watch(pod, now);
+
+        if self.ready.check.is_some() && now >= self.next_check {
+            self.next_check = now + self.ready.every;
+            let fault = || CheckFault { reason: "status 503".to_owned(), output: None };
+            let result = if pod.passes_check(self.setup.check) { Ok(()) } else { Err(fault()) };
+            self.apply(Observation::Health(result), now);
+        }
+
+        if now >= self.next_detection {
+            self.detect(pod, now);
+            self.next_detection = now + self.detection.interval();
+        }
+    }
+
+    fn watch(&mut self, facts: &PodFacts, now: Moment) {
+        if !facts.faults.reaches_api() {
+            self.api_unavailable_at = Some(now);
+        } else if self.watched.as_ref().is_none_or(|watched| watched.object != facts.object) {
+            let pod = facts.object.to_pod(self.setup, facts.kubernetes_node);
+            self.watched = Some(Watched { object: facts.object, containers: pod.app(), pod });
+        }
+    }
+
+    /// Returns the pod as app detection sees it.
+    fn own_pod(&self) -> Option<&Watched> {
+        if self.setup.reads_status() { self.watched.as_ref() } else { None }
+    }
+
+    fn replica_state(&self, now: Moment) -> ReplicaState {
+        let is_draining = self.election.leadership.draining;
+        let is_deleted = self.own_pod().is_some_and(|watched| watched.pod.is_deleted());
+        ReplicaState { now, token: self.token(now), is_draining, is_ending: is_draining || is_deleted }
+    }
+
+    fn apply(&mut self, observation: Observation, now: Moment) {
+        let replica = self.replica_state(now);
+        let actions = self.health.handle(observation, replica);
+        self.unready.checks = self.health.unready(replica);
+
+        for action in actions {
+            if let Action::Request(request) = action {
+                self.election.send(&request, now);
+            }
+        }
+    }
+
+    fn detect(&mut self, facts: &PodFacts, now: Moment) {
+        let containers = self.own_pod().map(|watched| watched.containers.clone()).unwrap_or_default();
+        let open = BTreeSet::from_iter(facts.is_port_open().then_some(APP_PORT));
+        let found = Presence::of(self.ready.detect.as_ref().unwrap(), &open, &containers);
+        let presence = self.detection.resolve(found, &containers, now);
+        self.awaits_app = self.detection.awaits_app(presence);
+
+        let probed = self.probe(facts, self.detection.runs_probes(presence, &containers), now);
+        let presence = presence.with_probes(probed.as_ref());
+
+        let replica = self.replica_state(now);
+        if self.detection.affects_election() {
+            self.apply(Observation::Presence(presence), now);
+        }
+
+        let assessment = assess(Inputs {
+            presence,
+            probed: probed.as_ref(),
+            awaits_status: self.setup.reads_status() && self.watched.is_none(),
+            is_leading: replica.token.is_some(),
+            is_ending: replica.is_ending,
+            has_health_check: self.ready.check.is_some(),
+            is_healthy: self.election.leadership.app_healthy == Some(true),
+            has_unready_sidecar: self.own_pod().is_some_and(|watched| watched.pod.has_unready_sidecar(None)),
+        });
+        self.condition.update(assessment.readiness, assessment.finding, now);
+        assessment.unready_reason.apply(&mut self.unready.detection);
+    }
+
+    fn probe(&mut self, facts: &PodFacts, runs_probes: bool, now: Moment) -> Option<ProbeResult> {
+        if !runs_probes {
+            self.own_probe = None;
+            return None;
+        }
+        let Some(probe) = &mut self.own_probe else {
+            self.own_probe = Some(OwnProbe { prober: Prober::default(), failed_at: now });
+            return Some(ProbeResult::Pending);
+        };
+
+        if !probe.prober.run(facts.passes_probe(), now) {
+            probe.failed_at = now;
+            return Some(ProbeResult::Failed("status 503".to_owned()));
+        }
+        Some(ProbeResult::Passed { kubelet_agrees: now.since(probe.failed_at) > PROBE_PERIOD })
+    }
+
+    /// Runs one tick of the automatic handovers. `list` returns the listing, which a Lease does not have.
+    pub(super) fn decide(
+        &mut self,
+        facts: &PodFacts,
+        list: impl FnOnce() -> Option<Listing>,
+        now: Moment,
+    ) -> Option<Handover> {
+        if self.get_fails_at.is_some_and(|at| now < at) {
+            return None;
+        }
+        let mut machine = self.handovers.take()?;
+        let handover = self.run_machine(&mut machine, facts, list, now);
+        self.handovers = Some(machine);
+
+        let handover = handover?;
+        self.election.send(&Request::Yield { to: handover.to.clone() }, now);
+        Some(handover)
+    }
+
+    fn run_machine(
+        &mut self,
+        machine: &mut HandoverMachine,
+        facts: &PodFacts,
+        list: impl FnOnce() -> Option<Listing>,
+        now: Moment,
+    ) -> Option<Handover> {
+        let has_timed_out = self.get_fails_at.take().is_some();
+        if !has_timed_out {
+            machine.observe(self.situation(now));
+        }
+
+        if has_timed_out || machine.needs_confirmation() {
+            if !has_timed_out && facts.has(Fault::PodLosesApi) {
+                self.get_fails_at = Some(now + REQUEST_TIMEOUT);
+                return None;
+            }
+            let has_failed = has_timed_out || facts.has(Fault::ApiOutage);
+            let result = if has_failed { Err(Failure::new(Code::Timeout, "get the pod: no answer")) } else { Ok(()) };
+            let result = self.with_answers(|tracker, answers| tracker.confirm(result, answers, now))?;
+            machine.observe(self.situation(now));
+            machine.handle_confirmation(result.map_err(|failure| failure.to_string()));
+        }
+
+        let handover = if machine.begin_listing() { machine.decide(list().as_ref()) } else { None };
+
+        machine.take_events();
+        self.report = machine.report();
+        self.unready.service.clone_from(&self.report.unready);
+        if let Some(is_last) = self.report.campaigns_last {
+            self.apply(Observation::CampaignsLast(is_last), now);
+        }
+        handover
+    }
+
+    fn situation(&mut self, now: Moment) -> Situation {
+        let holder = Holder::of(&self.election.leadership, &self.profile.identity, now);
+        let token = holder.own_token();
+        Situation {
+            now,
+            holder,
+            is_draining: self.election.leadership.draining,
+            is_ending: self.replica_state(now).is_ending,
+            app: self.condition,
+            has_app_fault: self.health.explanation(now).is_some(),
+            pod: self.with_answers(|tracker, answers| tracker.membership(answers, now)).flatten(),
+            unpublished: self.with_answers(|tracker, answers| tracker.unpublished(answers, token)).flatten(),
+            api_unavailable_at: self.api_unavailable_at,
+        }
+    }
+
+    /// Returns `None` without the selector.
+    fn with_answers<T>(&mut self, decide: impl FnOnce(&mut MembershipTracker, &Answers<'_>) -> T) -> Option<T> {
+        let tracker = self.tracker.as_mut()?;
+        let reply = self.publisher.reply.clone();
+        let is_gated = self.setup.mode == Mode::Gate;
+        let (label, condition) = if is_gated { (LastReply::default(), reply) } else { (reply, LastReply::default()) };
+        let answers =
+            Answers { pod: self.watched.as_ref().map(|watched| &watched.pod), is_gone: false, label, condition };
+        Some(decide(tracker, &answers))
+    }
+}

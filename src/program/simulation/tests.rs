@@ -1,0 +1,209 @@
+//! Runs the histories.
+//!
+//! `SEED` replays one seeded history and prints its timeline. `SECONDS` plays seeds for that long, from `FIRST` on.
+//! `JOBS` is the number of threads.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use super::checker::Property;
+use super::fault::Fault;
+use super::limit::Limit;
+use super::random;
+use super::scenario::{Outcome, Scenario};
+use super::setup::{Backend, Check, Mode, Setup};
+use crate::clock;
+use redleader_core::mutant::Bug;
+use test_model::figures::{figure, numeric_setting};
+
+/// The number of seeds that a plain `cargo test` plays.
+const SAMPLE: u64 = 60;
+
+const CHECKED: Setup = Setup { check: Check::Dependency, ..Setup::USUAL };
+const CHECKED_ON_LEASE: Setup = Setup { backend: Backend::Lease, ..CHECKED };
+
+/// A history that violated a property in 0.9.0.
+struct Regression {
+    setup: Setup,
+    scenario: Scenario,
+    property: Property,
+    /// The mutant that undoes the fix.
+    mutant: Bug,
+}
+
+const REGRESSIONS: [Regression; 7] = [
+    Regression {
+        setup: CHECKED,
+        scenario: Scenario::InLeader(Fault::SecondCrashes),
+        property: Property::Serves,
+        mutant: Bug::MissingAppPausesDespiteCheck,
+    },
+    Regression {
+        setup: CHECKED_ON_LEASE,
+        scenario: Scenario::InLeader(Fault::AppUnready),
+        property: Property::Serves,
+        mutant: Bug::ProbePausesOnLease,
+    },
+    Regression {
+        setup: Setup { check: Check::App, ..Setup::USUAL },
+        scenario: Scenario::Deletion(Duration::from_secs(20)),
+        property: Property::DrainKeepsLock,
+        mutant: Bug::CheckEndsDrain,
+    },
+    Regression {
+        setup: Setup::USUAL,
+        scenario: Scenario::FollowsTraffic(Fault::MeshUnready),
+        property: Property::HandoverRate,
+        mutant: Bug::SuspicionEndsInService,
+    },
+    Regression {
+        setup: Setup { mode: Mode::Readiness, ..Setup::USUAL },
+        scenario: Scenario::NeverReady,
+        property: Property::HandoverRate,
+        mutant: Bug::SuspicionOfShortGrace,
+    },
+    Regression {
+        setup: Setup::USUAL,
+        scenario: Scenario::InAll(Fault::PodLosesApi),
+        property: Property::Reports,
+        mutant: Bug::UnpublishedIsSilent,
+    },
+    Regression {
+        setup: Setup { mode: Mode::Gate, ..Setup::USUAL },
+        scenario: Scenario::InAll(Fault::ApiOutage),
+        property: Property::Reports,
+        mutant: Bug::UnpublishedIsSilent,
+    },
+];
+
+fn play(setup: Setup, scenario: Scenario) -> Outcome {
+    let setup = scenario.adapt(setup);
+    Outcome::of(setup, &setup.config(), 0, |world| scenario.play(world))
+}
+
+/// The results of many histories.
+#[derive(Default)]
+struct Totals {
+    histories: u64,
+    limits: BTreeMap<Limit, u64>,
+    /// The name and the violation of each history that has failed.
+    failures: Vec<String>,
+    shortest_failure: Option<String>,
+}
+
+impl Totals {
+    fn add(&mut self, name: &str, outcome: &Outcome) {
+        self.histories += 1;
+        for limit in &outcome.limits {
+            *self.limits.entry(*limit).or_default() += 1;
+        }
+
+        let Err(violation) = &outcome.verdict else { return };
+        self.failures.push(format!("{name}: {violation:?}"));
+        let text = format!("{name}\n{}", outcome.text());
+        if self.shortest_failure.as_ref().is_none_or(|shortest| text.len() < shortest.len()) {
+            self.shortest_failure = Some(text);
+        }
+    }
+
+    /// Runs `work` on all cores, with each item that the iterator yields.
+    fn collect<T>(items: impl Iterator<Item = T> + Send, work: impl Fn(T, &Mutex<Self>) + Sync) -> Self {
+        let items = Mutex::new(items);
+        let next = || items.lock().unwrap().next();
+        let totals = Mutex::default();
+        let threads = numeric_setting("JOBS").unwrap_or_else(|| std::thread::available_parallelism().unwrap().get());
+
+        std::thread::scope(|scope| {
+            for _ in 0..threads {
+                scope.spawn(|| std::iter::from_fn(next).for_each(|item| work(item, &totals)));
+            }
+        });
+        totals.into_inner().unwrap()
+    }
+
+    #[track_caller]
+    fn assert_passed(&self, what: &str) {
+        figure(
+            &format!("handover simulation, {what}"),
+            &format!("{} histories, with {:?}", self.histories, self.limits),
+        );
+        if let Some(timeline) = &self.shortest_failure {
+            panic!("{} histories failed:\n{}\n\n{timeline}", self.failures.len(), self.failures.join("\n"));
+        }
+    }
+}
+
+#[test]
+fn the_faults_between_the_rules_of_0_9_0_pass() {
+    let mut totals = Totals::default();
+    for Regression { setup, scenario, .. } in REGRESSIONS {
+        totals.add(&format!("{scenario:?}"), &play(setup, scenario));
+    }
+    totals.assert_passed("regressions");
+}
+
+#[test]
+#[cfg_attr(not(redleader_mutants), ignore = "needs a build with mutants: make mutants")]
+fn mutants_that_undo_their_fixes_are_found() {
+    for Regression { setup, scenario, property, mutant } in REGRESSIONS {
+        #[cfg(redleader_mutants)]
+        redleader_core::mutant::enable([mutant]);
+
+        let violation = play(setup, scenario).verdict.expect_err(&format!("{mutant:?} survives"));
+        println!("{mutant:?} in {scenario:?}: {}", violation.text);
+        assert_eq!(violation.property, property);
+    }
+}
+
+#[test]
+#[ignore = "takes minutes: make test"]
+fn every_fault_passes_in_every_setup() {
+    let totals = Totals::collect(Setup::all().into_iter(), |setup, totals| {
+        // Parsing the flags takes longer than a history, and few scenarios need other flags.
+        let config = setup.config();
+        for scenario in Scenario::all(setup) {
+            let adapted = scenario.adapt(setup);
+            let outcome = if adapted.app_grace == setup.app_grace {
+                Outcome::of(adapted, &config, 0, |world| scenario.play(world))
+            } else {
+                play(setup, scenario)
+            };
+            totals.lock().unwrap().add(&format!("{scenario:?} in {setup:?}"), &outcome);
+        }
+    });
+    totals.assert_passed("enumeration");
+}
+
+#[test]
+fn seeded_histories_pass() {
+    if let Some(seed) = numeric_setting("SEED") {
+        let outcome = random::history(seed);
+        println!("{}", outcome.text());
+        return assert!(outcome.verdict.is_ok());
+    }
+
+    let first = numeric_setting("FIRST").unwrap_or(1);
+    let ends_at = numeric_setting("SECONDS").map(|seconds| clock::now() + Duration::from_secs(seconds));
+    let seeds = (first..).take_while(|seed| ends_at.map_or(*seed < first + SAMPLE, |end| clock::now() < end));
+    let totals = Totals::collect(seeds, |seed, totals| {
+        let outcome = random::history(seed);
+        totals.lock().unwrap().add(&format!("SEED={seed}"), &outcome);
+    });
+    totals.assert_passed("seeds");
+}
+
+#[test]
+fn a_seed_replays_its_timeline() {
+    assert_eq!(random::history(7).timeline, random::history(7).timeline);
+    assert_ne!(random::history(7).timeline, random::history(8).timeline);
+}
+
+#[test]
+fn each_limit_names_a_section_of_the_manual() {
+    for limit in Limit::ALL {
+        let (page, heading) = limit.section();
+        let text = std::fs::read_to_string(test_support::repository().join(page)).unwrap();
+        assert!(text.contains(&format!("# {heading}\n")), "{limit:?}: {page} lacks {heading}");
+    }
+}
