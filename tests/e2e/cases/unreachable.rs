@@ -3,8 +3,10 @@
 mod causes;
 mod kept;
 mod kubelet;
+mod relabelled;
 mod rollouts;
 mod shared;
+mod times;
 
 use crate::case::{Case, Stage};
 
@@ -16,6 +18,10 @@ pub const CASES: &[Case] = &[
     Case::new("unreachable-policy", causes::policy, "a leader whose label is rejected says so, and hands over"),
     Case::new("unreachable-causes", causes::others, "a removed label, a pod's copy and a recreated account heal")
         .soak_only(),
+    Case::new("unreachable-times", times::as_predicted, "a failing container costs the time that is simulated"),
+    Case::new("unreachable-suspect", causes::resign_to_suspect, "resign moves the lock to a suspect only by name")
+        .soak_only(),
+    Case::new("unreachable-kustomize", relabelled::keep_their_leader, "labels from Kustomize move no lock").soak_only(),
     Case::new("unreachable-probe", kept::one_failed_probe, "one failed probe ends no leadership"),
     Case::new("unreachable-slow-apps", kept::slow_apps, "an app may need two minutes to start or stop").soak_only(),
     Case::new("unreachable-api", kept::api_outage, "five minutes without the API server end no leadership")

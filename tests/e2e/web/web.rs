@@ -9,6 +9,9 @@
 //! `/ready` is for a readiness probe. It answers 503 with the argument `unready`, after a request for `/set/unready`,
 //! for WARM_UP_SECONDS after each election, and for the STOP_SECONDS between SIGTERM and the exit. After `/set/hung`,
 //! only `/set/ready` is answered. START_SECONDS delays the opening of the port.
+//!
+//! As a second container, it uses the address LISTEN. `/set/crashed` then creates the file CRASH_FILE, and makes it exit now and
+//! at each restart.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -54,6 +57,9 @@ fn main() {
         unsafe { signal(SIGTERM, begin_stopping) };
         std::thread::spawn(move || stop_slowly(time));
     }
+    if std::env::var("CRASH_FILE").is_ok_and(|file| std::path::Path::new(&file).exists()) {
+        std::process::exit(1);
+    }
     match kind.as_str() {
         "unready" => IS_UNREADY.store(true, Ordering::SeqCst),
         "slow" => std::thread::sleep(Duration::from_secs(25)),
@@ -66,7 +72,8 @@ fn main() {
     }
     std::thread::sleep(seconds("START_SECONDS").unwrap_or_default());
     let name = std::env::var("HOSTNAME").unwrap_or_default();
-    let listener = TcpListener::bind(("0.0.0.0", 8080)).expect("the port is free");
+    let address = std::env::var("LISTEN").unwrap_or_else(|_| "0.0.0.0:8080".to_owned());
+    let listener = TcpListener::bind(address).expect("the port is free");
     std::thread::spawn(follow);
     for connection in listener.incoming().flatten() {
         let name = name.clone();
@@ -88,6 +95,10 @@ fn stop_slowly(time: Duration) {
 
 /// Applies a request for `/set/…`, and returns the status of the response, or `None` if the app hangs.
 fn status(request: &str) -> Option<&'static str> {
+    if request.contains(" /set/crashed ") {
+        std::fs::write(std::env::var("CRASH_FILE").ok()?, "").expect("the volume is writable");
+        std::process::exit(1);
+    }
     if request.contains(" /set/") {
         IS_UNREADY.store(request.contains("/unready "), Ordering::SeqCst);
         IS_HUNG.store(request.contains("/hung "), Ordering::SeqCst);

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::shared::{GATE, LABEL, LONG_GAP, Leader, READINESS, SHORT_GAP, assert_gap, wait_for_answer};
+use super::shared::{GATE, LABEL, LEASE, LONG_GAP, Leader, READINESS, SHORT_GAP, assert_gap, wait_for_answer};
 use crate::case::in_parallel;
 use crate::cases::gated::app::App;
 use crate::cluster::{ADMIN, Cluster, NODE};
 use crate::endpoint_watch::EndpointWatch;
+use crate::firewall::Firewall;
 use crate::pod;
 use crate::release::LONG;
-use test_support::wait::{eventually, let_time_pass};
+use test_support::wait::{eventually, let_time_pass, wait_until};
 
 const DENIAL: &str = "frozen-by-policy";
 
@@ -74,6 +75,28 @@ pub fn policy(cluster: &Cluster) {
     assert!(listing.contains(&format!("{denied}: suspect")), "{listing}");
     app.kubectl("delete validatingadmissionpolicy,validatingadmissionpolicybinding denied-label");
     assert_eq!(app.finish().terms.len(), 3);
+}
+
+pub fn resign_to_suspect(cluster: &Cluster) {
+    in_parallel([("suspect-redis", LABEL), ("suspect-lease", LEASE)], |(name, values)| {
+        let app = App::install(cluster, name, &[values, "replicas=2"]);
+        app.release.settle(2);
+        let suspect = app.serving();
+
+        // Only the probe of redleader's own container fails, so no rule for the app applies.
+        let firewall = Firewall::against_probes(pod::address(&Leader::of(&app).pod));
+        let successor = wait_for_answer(&app, &[&suspect]);
+        drop(firewall);
+        wait_until("both pods are Ready", LONG, || app.release.ready().len() == 2);
+
+        let output = ask(&app, &successor, &["resign"]);
+        assert!(output.contains("the same replica again") && output.contains("resign --to"), "{output}");
+        assert_eq!(app.serving(), successor);
+
+        ask(&app, &successor, &["resign", "--to", &suspect]);
+        assert_eq!(app.serving(), suspect);
+        app.finish();
+    });
 }
 
 /// A fault, which gets the leader's name.

@@ -4,11 +4,11 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use super::shared::{
-    GATE, LABEL, Leader, READINESS, SHORT_GAP, WRAPPER, assert_gap, finish_with_resign, wait_for_answer,
+    GATE, LABEL, LEASE, Leader, READINESS, SHORT_GAP, WRAPPER, assert_gap, finish_with_resign, wait_for_answer,
 };
 use crate::case::in_parallel;
 use crate::cases::events::{LOST, ON_SURVIVOR, wait_for_node};
-use crate::cases::gated::app::App;
+use crate::cases::gated::app::{App, HANDOVER};
 use crate::cases::operations::manual;
 use crate::cluster::Cluster;
 use crate::endpoint_watch::EndpointWatch;
@@ -16,7 +16,6 @@ use crate::pod;
 use crate::release::LONG;
 use test_support::wait::{eventually, let_time_pass, wait_until};
 
-const LEASE: &str = "lease.enabled=true";
 /// Puts half of the replicas on each Kubernetes node.
 const SPREAD: &str = "topologySpreadConstraints[0].maxSkew=1,\
     topologySpreadConstraints[0].topologyKey=kubernetes.io/hostname,\
@@ -25,8 +24,6 @@ const SPREAD: &str = "topologySpreadConstraints[0].maxSkew=1,\
 /// Makes the replicas of the stopped kubelet the first choice, which is the worst case.
 const PREFERS_LOST: &str = "extraEnv[0].name=REDLEADER_ZONE,extraEnv[0].valueFrom.fieldRef.fieldPath=spec.nodeName,\
     extraEnv[1].name=REDLEADER_PREFER_ZONE,extraEnv[1].value=node2";
-/// The time that a standby of the same kubelet may add.
-const FOR_EACH_STANDBY: Duration = Duration::from_secs(70);
 
 /// A guard that stops the kubelet, and restarts it when dropped.
 struct StoppedKubelet<'a>(&'a Cluster);
@@ -78,11 +75,11 @@ fn install_all<'a>(cluster: &'a Cluster, setups: &[(&str, usize, &[&str])]) -> V
     all.into_inner().unwrap()
 }
 
-/// Stops the kubelet until every release serves again, and restarts it. `meanwhile` returns the limit of the gap.
-fn assert_recovery(cluster: &Cluster, all: Vec<Placed<'_>>, meanwhile: impl Fn(&Placed<'_>) -> Duration) {
+/// Stops the kubelet until every release serves again, and restarts it. `meanwhile` runs right after the stop.
+fn assert_recovery(cluster: &Cluster, all: Vec<Placed<'_>>, meanwhile: impl Fn(&Placed<'_>)) {
     let watches = Vec::from_iter(all.iter().map(|placed| EndpointWatch::start(&placed.app.release)));
     let stopped = StoppedKubelet::new(cluster);
-    let limits = Vec::from_iter(all.iter().map(meanwhile));
+    all.iter().for_each(meanwhile);
     for Placed { app, leader } in &all {
         wait_for_answer(app, &[&leader.name]);
     }
@@ -93,14 +90,14 @@ fn assert_recovery(cluster: &Cluster, all: Vec<Placed<'_>>, meanwhile: impl Fn(&
     // The kubelet reports the status of all its pods every 10 s.
     in_parallel(&successors, |successor| successor.assert_stays(Duration::from_secs(15)));
 
-    in_parallel(all.into_iter().zip(watches).zip(limits), |((placed, endpoints), limit)| {
-        assert_gap(&placed.app, &endpoints, limit);
+    in_parallel(all.into_iter().zip(watches), |(placed, endpoints)| {
+        assert_gap(&placed.app, &endpoints, SHORT_GAP);
         placed.app.finish();
     });
 }
 
 pub fn default_mode(cluster: &Cluster) {
-    assert_recovery(cluster, install_all(cluster, &[("default", 2, &[])]), |_| SHORT_GAP);
+    assert_recovery(cluster, install_all(cluster, &[("default", 2, &[])]), |_| {});
 }
 
 pub fn other_modes(cluster: &Cluster) {
@@ -122,27 +119,26 @@ pub fn other_modes(cluster: &Cluster) {
     drop(stopped);
     in_parallel(all.iter().map(|placed| &placed.leader), |leader| leader.assert_stays(SHORT_GAP));
 
-    assert_recovery(cluster, all, |_| SHORT_GAP);
+    assert_recovery(cluster, all, |_| {});
     finish_with_resign(worker.app, &worker.leader);
 }
 
 pub fn complications(cluster: &Cluster) {
-    let setups: [(&str, usize, &[&str]); 5] = [
+    let setups: [(&str, usize, &[&str]); 6] = [
         ("deleted", 2, &[LABEL]),
         ("forced", 2, &[READINESS]),
         ("shared-label", 4, &[LABEL]),
         ("shared-lease", 4, &[LABEL, LEASE]),
         ("shared-gate", 4, &[GATE]),
+        ("shared-readiness", 4, &[READINESS, HANDOVER]),
     ];
     assert_recovery(cluster, install_all(cluster, &setups), |Placed { app, leader }| {
         let flag = match app.release.name.as_str() {
             "kubelet-deleted" => "--wait=false",
             "kubelet-forced" => "--force",
-            "kubelet-shared-gate" => return SHORT_GAP + FOR_EACH_STANDBY,
-            _ => return SHORT_GAP,
+            _ => return,
         };
         app.kubectl(&format!("delete pod {} {flag}", leader.name));
-        SHORT_GAP
     });
 }
 

@@ -16,6 +16,7 @@ use test_support::wait::{eventually, stays_true};
 pub const LABEL: &str = "mode=label";
 pub const READINESS: &str = "mode=readiness,publish.label=true";
 pub const GATE: &str = "mode=gate";
+pub const LEASE: &str = "lease.enabled=true";
 pub const MODES: [(&str, &str); 3] = [("label", LABEL), ("readiness", READINESS), ("gate", GATE)];
 pub const WRAPPER: &str = "wrap.enabled=true,app.command={/web}";
 
