@@ -115,9 +115,9 @@ impl HandoverMachine {
     }
 
     fn follow_holder(&mut self) {
+        let known = self.term.as_ref().map(|term| term.elected_at);
         match self.situation.holder {
-            Holder::This { elected_at, .. } if self.term.as_ref().is_some_and(|term| term.elected_at == elected_at) => {
-            }
+            Holder::This { elected_at, .. } if known == Some(elected_at) => {}
             Holder::This { elected_at, .. } => {
                 self.term = Some(Term::new(elected_at));
                 self.note_return();
@@ -144,7 +144,7 @@ impl HandoverMachine {
         }
     }
 
-    /// Returns true if the caller should read the pod now, observe it, and call [`HandoverMachine::handle_confirmation`].
+    /// Returns true if the caller should read the pod now, observe it, and call [`Self::handle_confirmation`].
     pub(crate) fn needs_confirmation(&self) -> bool {
         self.unreachable().is_some_and(UnreachableTime::needs_confirmation)
     }
@@ -169,7 +169,7 @@ impl HandoverMachine {
         }
     }
 
-    /// Returns true if the caller should list the replicas now, and pass them to [`HandoverMachine::decide`].
+    /// Returns true if the caller should list the replicas now, and pass them to [`Self::decide`].
     pub(crate) fn begin_listing(&mut self) -> bool {
         if self.situation.now < self.next_listing || self.possible_trigger().is_none() {
             return false;
@@ -267,12 +267,9 @@ impl HandoverMachine {
         standbys.sort_by_key(|standby| {
             // Taking the oldest suspect first gives each its turn.
             let suspicion = standby.reachability.suspect_for_ms.map(Reverse);
-            (
-                suspicion,
-                doubts_revision && has_own_revision(standby),
-                doubts_node && has_own_node(standby),
-                standby.rank(),
-            )
+            let shares_revision = doubts_revision && has_own_revision(standby);
+            let shares_node = doubts_node && has_own_node(standby);
+            (suspicion, shares_revision, shares_node, standby.rank())
         });
         standbys.into_iter().find(|standby| identity(standby).is_some())
     }

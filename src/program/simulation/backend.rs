@@ -86,7 +86,7 @@ impl Election {
         let is_on_lease = backend == Backend::Lease;
         let lock_config = Arc::new(LockConfig {
             backend: if is_on_lease { BackendKind::Lease } else { BackendKind::Redis },
-            nodes: config.target.names().into_iter().map(Into::into).collect(),
+            nodes: config.target.names(),
             list: NODE_LIST.into(),
             timing: timing.clone(),
         });

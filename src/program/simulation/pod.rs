@@ -85,9 +85,9 @@ impl PodFacts {
         let can_lead =
             !self.has(Fault::SidecarDies) && !self.is_draining() && (self.faults.reaches_api() || !needs_api);
 
-        let is_second_ready = !self.has(Fault::SecondCrashes) && !(setup.has_probes && self.has(Fault::SecondUnready));
+        let is_second_failing = self.has(Fault::SecondCrashes) || setup.has_probes && self.has(Fault::SecondUnready);
         let is_blocked = self.has(Fault::MeshUnready) || self.has(Fault::GateClosed);
-        let can_be_ready = self.faults.has_kubelet() && is_second_ready && !is_blocked;
+        let can_be_ready = self.faults.has_kubelet() && !is_second_failing && !is_blocked;
 
         let can_publish = self.faults.admits_patches() || !setup.needs_patch();
         let can_match = can_publish && !self.object.lacks_app_label && !self.object.is_deleted;

@@ -81,7 +81,8 @@ impl PodObject {
         if setup.mode == Mode::Gate {
             spec["readinessGates"] = json!([{"conditionType": "redleader.dev/leader"}]);
             conditions.extend(self.published.map(|token| {
-                json!({"type": "redleader.dev/leader", "status": "True", "message": format!("leads with token {token}")})
+                let message = format!("leads with token {token}");
+                json!({"type": "redleader.dev/leader", "status": "True", "message": message})
             }));
         } else if let Some(token) = self.published {
             metadata["labels"]["redleader.dev/role"] = json!("leader");
