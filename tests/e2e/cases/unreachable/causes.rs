@@ -9,7 +9,6 @@ use crate::case::in_parallel;
 use crate::cases::gated::app::App;
 use crate::cluster::{ADMIN, Cluster, NODE};
 use crate::endpoint_watch::EndpointWatch;
-use crate::firewall::Firewall;
 use crate::pod;
 use crate::release::LONG;
 use test_support::wait::{eventually, let_time_pass, wait_until};
@@ -49,9 +48,19 @@ fn deny_label(app: &App<'_>, pod: &str) {
         app.release.cluster.apply(&object.to_string());
     }
 
+    wait_until("the policy applies", LONG, || !admits_label(app, pod));
+}
+
+/// Removes the policy of [`deny_label`].
+fn allow_label(app: &App<'_>, pod: &str) {
+    app.kubectl(&format!("delete validatingadmissionpolicy,validatingadmissionpolicybinding {}", app.release.name));
+    wait_until("the policy no longer applies", LONG, || admits_label(app, pod));
+}
+
+fn admits_label(app: &App<'_>, pod: &str) -> bool {
     let path = format!("{}?dryRun=All", app.release.pod_path(pod));
     let patch = json!({"metadata": {"labels": {pod::ROLE: "leader"}}});
-    eventually("the policy applies", LONG, || app.release.cluster.patch_as(ADMIN, &path, &patch).err());
+    app.release.cluster.patch_as(ADMIN, &path, &patch).is_ok()
 }
 
 pub fn policy(cluster: &Cluster) {
@@ -73,7 +82,7 @@ pub fn policy(cluster: &Cluster) {
     assert!(log.contains("leader not in the Service") && log.contains(r#""cause":"unreachable""#), "{log}");
     let listing = ask(&app, &first, &["replicas"]);
     assert!(listing.contains(&format!("{denied}: suspect")), "{listing}");
-    app.kubectl("delete validatingadmissionpolicy,validatingadmissionpolicybinding denied-label");
+    allow_label(&app, &denied);
     assert_eq!(app.finish().terms.len(), 3);
 }
 
@@ -81,19 +90,24 @@ pub fn resign_to_suspect(cluster: &Cluster) {
     in_parallel([("suspect-redis", LABEL), ("suspect-lease", LEASE)], |(name, values)| {
         let app = App::install(cluster, name, &[values, "replicas=2"]);
         app.release.settle(2);
-        let suspect = app.serving();
+        let first = app.serving();
+        let suspect = app.release.pods().iter().map(pod::name).find(|name| *name != first).expect("a standby");
+        let wait_for_ready_pods = || wait_until("both pods are Ready", LONG, || app.release.ready().len() == 2);
+        wait_for_ready_pods();
 
-        // Only the probe of redleader's own container fails, so no rule for the app applies.
-        let firewall = Firewall::against_probes(pod::address(&Leader::of(&app).pod));
-        let successor = wait_for_answer(&app, &[&suspect]);
-        drop(firewall);
-        wait_until("both pods are Ready", LONG, || app.release.ready().len() == 2);
+        // The standby leads without its label, returns the lock, and recovers.
+        deny_label(&app, &suspect);
+        ask(&app, &first, &["resign", "--to", &suspect]);
+        app.release.next_leader(&[&first]);
+        assert_eq!(app.serving(), first);
+        allow_label(&app, &suspect);
+        wait_for_ready_pods();
 
-        let output = ask(&app, &successor, &["resign"]);
+        let output = ask(&app, &first, &["resign"]);
         assert!(output.contains("the same replica again") && output.contains("resign --to"), "{output}");
-        assert_eq!(app.serving(), successor);
+        assert_eq!(app.serving(), first);
 
-        ask(&app, &successor, &["resign", "--to", &suspect]);
+        ask(&app, &first, &["resign", "--to", &suspect]);
         assert_eq!(app.serving(), suspect);
         app.finish();
     });

@@ -3,10 +3,12 @@
 use std::path::Path;
 use std::process::Command;
 
-use super::shared::{LABEL, LEASE, Leader, READINESS, SHORT_GAP};
+use super::shared::{LABEL, LEASE, Leader, READINESS, SHORT_GAP, finish_with_resign};
 use crate::case::in_parallel;
+use crate::cases::api::COOLDOWN;
 use crate::cases::gated::app::{App, HANDOVER};
 use crate::cluster::{Cluster, IMAGE, WEB, feed, must_succeed, package};
+use crate::pod;
 use crate::release::{LONG, chart, render};
 use test_support::TempDir;
 use test_support::wait::eventually;
@@ -47,8 +49,9 @@ fn on_a_lease(cluster: &Cluster) {
     apply(&app, &chart(), &app.release.values);
     app.serving();
 
-    assert_reachable(&app, &Leader::of(&app));
-    assert_eq!(app.finish().terms.len(), 1);
+    let leader = Leader::of(&app);
+    assert_reachable(&app, &leader);
+    finish_with_resign(app, &leader);
 }
 
 fn in_a_rollout(cluster: &Cluster) {
@@ -86,6 +89,11 @@ fn with_the_example_chart(cluster: &Cluster) {
         let pods = cluster.list(&path);
         (pods.iter().filter(|pod| pod["status"]["podIP"].is_string()).count() == 2).then_some(pods)
     });
-    assert_reachable(&app, &Leader::among(&pods, &[]));
+    let leader = Leader::among(&pods, &[]);
+    assert_reachable(&app, &leader);
+
+    // The standby could have taken over.
+    pod::resign(pod::redleader(&leader.name), COOLDOWN);
+    Leader::among(&pods, &[&leader.name]);
     app.finish();
 }
