@@ -57,6 +57,8 @@ pub(super) fn ensure(holds: bool, property: Property, text: impl FnOnce() -> Str
 struct Past {
     /// True from a handover as an unreachable leader until the manual's rules must have ended the suspicion.
     may_be_suspect: bool,
+    /// True from such a handover until those rules can first have ended it.
+    must_be_suspect: bool,
     /// The number of such handovers since it was last in the Service, or another replica led.
     handovers_in_a_row: u32,
     disturbed_at: Moment,
@@ -129,6 +131,7 @@ impl Checker {
     /// Forgets what only the replica's previous process knew.
     pub(super) fn note_start(&mut self, replica: usize) {
         self.pasts[replica].may_be_suspect = false;
+        self.pasts[replica].must_be_suspect = false;
         self.pasts[replica].handovers_in_a_row = 0;
     }
 
@@ -140,6 +143,7 @@ impl Checker {
 
     pub(super) fn note_unreachable_handover(&mut self, replica: usize, now: Moment) -> Verdict {
         self.pasts[replica].may_be_suspect = true;
+        self.pasts[replica].must_be_suspect = true;
         self.pasts[replica].handovers_in_a_row += 1;
 
         self.unreachable_handovers.retain(|at| now.since(*at) < Duration::from_hours(1));
@@ -152,6 +156,10 @@ impl Checker {
 
     pub(super) fn may_be_suspect(&self, replica: usize) -> bool {
         self.pasts[replica].may_be_suspect
+    }
+
+    pub(super) fn must_be_suspect(&self, replica: usize) -> bool {
+        self.pasts[replica].must_be_suspect
     }
 
     /// Returns true if no replica has had a fault for so long that all must have published their roles.
@@ -271,6 +279,10 @@ impl Checker {
                 has_followed && led_for >= bounds::cleared_as_standby(self.setup)
             };
             past.may_be_suspect &= !is_cleared;
+
+            // A standby may count a leadership up to one TTL beyond its end, until it sees the next.
+            let needed = if is_leader { CLEARED_AS_LEADER } else { bounds::cleared_as_standby(self.setup) };
+            past.must_be_suspect &= now.since(term.elected_at) + self.setup.ttl() + MARGIN < needed;
         }
     }
 

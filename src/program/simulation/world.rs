@@ -174,8 +174,9 @@ impl<'a> World<'a> {
             self.checker.limits.insert(Limit::ResignToSuspect);
             self.send_resign(leader, Some(standbys[0]))?;
         }
-        ensure(self.leader().is_some_and(|next| next != leader), Property::ResignMoves, || {
-            "resign has not moved the lock".to_owned()
+        let is_right = |next: usize| next != leader && (trusted.is_empty() || !self.checker.must_be_suspect(next));
+        ensure(self.leader().is_some_and(is_right), Property::ResignMoves, || {
+            "resign has not moved the lock, or to a suspect although another standby is not one".to_owned()
         })
     }
 

@@ -66,13 +66,13 @@ fn the_selector_alone_does_not_feed_app_detection_fake() {
 fn without_the_api_server_only_a_leader_that_has_not_been_published_reports_it_fake() {
     let kubernetes = FakeKubernetes::start();
     let nodes = Servers::start(1);
+    let selector = "--kube-service-selector=app=web,redleader.dev/role=leader";
     let start = |pod| {
         kubernetes.add_pod(pod);
         let flags = ["--ttl=3s", "--node-timeout=600ms", "--kube-label"];
-        let selector = "--kube-service-selector=app=web,redleader.dev/role=leader";
         kubernetes.replica("unpublished", pod, &nodes.urls(), &flags).args([selector]).start()
     };
-    let status = || redleader(&["status", "--lock=unpublished", "--redis", &nodes.urls()[0]], &[]);
+    let status = || redleader(&["status", "--lock=unpublished", selector, "--redis", &nodes.urls()[0]], &[]);
     let a = start("a");
     a.wait_elected(1, SLOW);
     let b = start("b");

@@ -275,7 +275,10 @@ fn a_revision_stays_blocked_after_the_suspicion_has_ended() {
         };
         let mut leader = Replica::new(Some("old"), rows(&broken));
         assert_eq!(leader.run(HOUR), None);
-        assert!(matches!(leader.machine.take_events()[..], [HandoverEvent::RevisionSkipped { .. }]));
+        let events = leader.machine.take_events();
+        assert!(
+            matches!(&events[..], [HandoverEvent::RevisionSkipped { reason, .. }] if reason.contains("--app-grace"))
+        );
 
         broken.set_pod(end);
         leader.list(rows(&broken));
