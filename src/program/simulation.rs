@@ -9,7 +9,7 @@
 //! | `backend` | the Redis nodes or the Lease, and the core that talks to them |
 //! | `pod`, `kubelet`, `pod_object` | a pod's containers, their probes, and the pod as the API server stores it |
 //! | `sidecar`, `publisher` | the tasks of one process, in the order in which production calls them |
-//! | `world` | the clock, the Service and the timeline |
+//! | `replica`, `world` | a pod with its kubelet and sidecar; the clock, the Service and the timeline |
 //! | `checker`, `bounds`, `limit` | the checks, which use the model's facts and never a sidecar's findings |
 //! | `scenario`, `random`, `tests` | the enumerated and the seeded histories |
 //! | `predictions` | the outages that a cluster case compares with its measurements |
