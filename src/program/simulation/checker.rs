@@ -7,7 +7,7 @@ use super::bounds::{self, CLEARED_AS_LEADER, History, MARGIN, MAX_UNREACHABLE_HA
 use super::fault::Fault;
 use super::limit::Limit;
 use super::pod::PodFacts;
-use super::pod_object::PodObject;
+use super::pod_object::{PodObject, TERMINATION_GRACE};
 use super::publisher::{PAUSE_AFTER_REJECTION, REQUEST_TIMEOUT};
 use super::replica::Replica;
 use super::setup::{Backend, Check, Setup};
@@ -81,6 +81,8 @@ struct Term {
     changed_at: Moment,
     /// The last time at which the leader drained, or the pod had the labels and the condition that the Service needs.
     complete_at: Moment,
+    /// The first time at which the leader could see that its pod is deleted.
+    deleted_at: Option<Moment>,
     /// The last time at which the leader reported itself unready.
     reported_at: Option<Moment>,
     /// True from the start of a drain that found the leader healthy, until its app exits or another fault ends it.
@@ -222,6 +224,7 @@ impl Checker {
             object: pod.object,
             changed_at: now,
             complete_at: now,
+            deleted_at: None,
             reported_at: None,
             is_protected: false,
             is_settled: false,
@@ -240,7 +243,11 @@ impl Checker {
         let is_healthy = now.since(self.pasts[term.replica].disturbed_at) >= SETTLES_IN;
         let is_serving = pod.object.is_endpoint(self.setup);
         term.was_healthy |= is_healthy && is_serving;
-        term.was_ready |= pod.object.status.is_ready && pod.faults.reaches_api();
+        // The status at the election itself may have changed before the sidecar's next tick.
+        term.was_ready |= pod.object.status.is_ready && pod.faults.reaches_api() && now > term.elected_at;
+        if pod.object.is_deleted && pod.faults.reaches_api() {
+            term.deleted_at.get_or_insert(now);
+        }
         term.had_failing_probe = !is_serving && (term.had_failing_probe || pod.object.status.has_failing_probe());
         term.was_published |= pod.object.published == Some(term.token);
         term.is_settled = is_serving && (is_healthy || term.is_settled && pod.faults.are_only_about_api());
@@ -392,6 +399,8 @@ impl Checker {
             self.pasts[term.replica].lacked_api_at.is_some_and(|at| now.since(at) < FIRST_CONFIRMATION + MARGIN);
         let limit = if !self.setup.has_selector {
             Limit::NoSelector
+        } else if term.deleted_at.is_some_and(|at| now.since(at) < TERMINATION_GRACE + FIRST_CONFIRMATION) {
+            Limit::Terminating
         } else if term.reported_at.is_some_and(|at| now.since(at) < FIRST_CONFIRMATION) {
             Limit::ReportGap
         } else if lacked_api && !is_unpublished {

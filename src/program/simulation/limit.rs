@@ -22,10 +22,12 @@ pub(super) enum Limit {
     SuspectGoesLast,
     /// A leader whose app has recovered needs a new confirmation until it reports an exclusion.
     ReportGap,
+    /// A deleted pod reports nothing within its termination grace period.
+    Terminating,
 }
 
 impl Limit {
-    pub(super) const ALL: [Self; 10] = [
+    pub(super) const ALL: [Self; 11] = [
         Self::Unobserved,
         Self::Draining,
         Self::NoSelector,
@@ -36,6 +38,7 @@ impl Limit {
         Self::ResignToSuspect,
         Self::SuspectGoesLast,
         Self::ReportGap,
+        Self::Terminating,
     ];
 
     /// Returns the page and the heading under which the manual states the limit.
@@ -47,6 +50,7 @@ impl Limit {
             Self::NoApiAccess | Self::StandbyWithoutApi | Self::ResignToSuspect | Self::SuspectGoesLast => {
                 ("docs/guides/unreachable-leader.md", "Limits")
             }
+            Self::Terminating => ("docs/reference/metrics.md", "Unready replicas"),
             Self::ReportGap => ("SPECIFICATION.md", "Reports of an unreachable leader"),
             Self::OwnProbeOnLease => ("docs/guides/app-failures.md", "Handover to a ready standby"),
             Self::FileCheck => ("docs/guides/app-failures.md", "Health check"),
