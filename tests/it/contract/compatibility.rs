@@ -553,9 +553,8 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
         let first = options("first").args(words).start();
         first.wait_elected(1, SOON);
         let variables = settings.iter().map(|(flag, value)| (known[*flag].0.as_str(), value.as_str()));
-        let off = known
-            .iter()
-            .filter(|(flag, _)| flag.starts_with("--kube-") && !flag.ends_with('y') && !flag.ends_with("lease"));
+        let takes_text = ["--kube-proxy", "--kube-lease", "--kube-service-selector"];
+        let off = known.iter().filter(|(flag, _)| flag.starts_with("--kube-") && !takes_text.contains(&flag.as_str()));
         let variables = variables.chain(off.map(|(_, (variable, _))| (variable.as_str(), "off")));
         let second = variables.fold(options("second"), |options, (name, value)| options.env(name, value)).start();
         second.wait_for_message("holder changed", 1, SOON);
