@@ -14,13 +14,14 @@
 //! * [`redsync`] provides plain distributed locks that are compatible with go-redsync v4.
 //! * [`Nodes`] lists the Redis nodes for both.
 //!
-//! These items and [`clock`] follow semantic versioning.
+//! These items and [`clock`] follow semantic versioning. The crate compiles only for Linux.
 //!
 //! # Features
 //!
 //! * `program` (default) builds the `redleader` binary, which is a sidecar and process wrapper for Kubernetes and other
 //!   environments. Library users should turn it off.
-//! * `lease` adds [`Elector::on_lease`], and with it the `kube` crate.
+//! * `lease` adds [`Elector::on_lease`], and with it the `kube` crate. Your program must select a Kubernetes version
+//!   with a feature of `k8s-openapi` 0.29, and of no other version.
 //! * `metrics` adds [`Elector::metrics`].
 //!
 //! # Guarantee and limits
@@ -81,6 +82,8 @@ pub mod program;
 pub mod app_fault;
 #[doc(hidden)]
 pub mod backoff;
+#[doc(hidden)]
+pub mod crypto;
 mod random;
 #[doc(hidden)]
 pub mod wall_clock;

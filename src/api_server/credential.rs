@@ -6,7 +6,6 @@ use hyper::http::HeaderValue;
 use kube::config::AuthInfo;
 use thiserror::Error;
 use tokio_rustls::rustls;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::sign::CertifiedKey;
@@ -84,7 +83,7 @@ impl ClientCertificate {
         let certificates = certificates.ok().filter(|certificates| !certificates.is_empty());
         let certificates = certificates.ok_or(ClientCertificateError::NotPem)?;
         let der = PrivateKeyDer::from_pem_slice(&key).map_err(|_| ClientCertificateError::KeyNotPem)?;
-        let signer = ring::default_provider().key_provider.load_private_key(der);
+        let signer = crate::crypto::provider().key_provider.load_private_key(der);
         let signer = signer.map_err(|_| ClientCertificateError::UnsupportedKey)?;
         match CertifiedKey::new(certificates, signer).keys_match() {
             Ok(()) => Ok(Self { chain, key }),

@@ -20,7 +20,6 @@ use redleader::clock::{self, Moment};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -97,12 +96,14 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Counts of one pod's in-flight requests.
-#[derive(Clone, Copy, Default)]
-struct RequestCounts {
-    now: usize,
-    peak: usize,
-    total: usize,
+/// Counts of one pod's requests.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RequestCounts {
+    in_flight: usize,
+    /// The maximum number of concurrent requests.
+    pub peak: usize,
+    /// The number of all requests.
+    pub total: usize,
 }
 
 impl ApiProxy {
@@ -113,7 +114,6 @@ impl ApiProxy {
 
     /// Like [`Self::open`], but forwards to the API server on the port `upstream`.
     pub fn with_upstream(cluster: &Cluster, port: u16, upstream: u16) -> Self {
-        let (fault, seen) = watch::channel(ApiFault::None);
         let pki = cluster.root().join("pki");
         let state = Arc::new(Mutex::new(State {
             acceptor: acceptor(&pki.join("api.crt"), &pki.join("api.key")),
@@ -122,29 +122,37 @@ impl ApiProxy {
             trigger: None,
             silent_before: Moment::default(),
         }));
-        let forwarder = Forwarder { fault: seen, state: Arc::clone(&state), server: connector(&pki), upstream };
+
+        let fault = watch::Sender::new(ApiFault::None);
+        let forwarder =
+            Forwarder { fault: fault.subscribe(), state: Arc::clone(&state), server: connector(&pki), upstream };
+
+        // The thread ends when `fault` is dropped.
         let address = SocketAddr::new(HOST.parse().expect("an address"), port);
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
             runtime.block_on(serve(address, forwarder));
         };
         std::thread::Builder::new().name("proxy".to_owned()).spawn(run).expect("a thread");
+
         Self { port, fault, state }
     }
 
     /// Returns the chart values that route all pods of a release through the proxy.
     pub fn values(&self) -> [String; 4] {
-        let variable = |n: u32, name: &str, value: &str| {
-            [format!("extraEnv[{n}].name=KUBERNETES_SERVICE_{name}"), format!("extraEnv[{n}].value={value}")]
-        };
-        // Without the leading zero, Helm would parse the port as a number, but environment variables must be strings.
-        let ([a, b], [c, d]) = (variable(0, "HOST", HOST), variable(1, "PORT", &format!("0{}", self.port)));
-        [a, b, c, d]
+        [
+            "extraEnv[0].name=KUBERNETES_SERVICE_HOST".to_owned(),
+            format!("extraEnv[0].value={HOST}"),
+            "extraEnv[1].name=KUBERNETES_SERVICE_PORT".to_owned(),
+            // Without the leading zero, Helm would parse the port as a number, but the value must be a string.
+            format!("extraEnv[1].value=0{}", self.port),
+        ]
     }
 
     /// Sets the current fault. When it ends [`ApiFault::Refused`], it waits until the port is open again.
     pub fn set(&self, fault: ApiFault) {
-        if self.fault.send_replace(fault) == ApiFault::Refused && fault != ApiFault::Refused {
+        let before = self.fault.send_replace(fault);
+        if before == ApiFault::Refused && fault != ApiFault::Refused {
             eventually("the proxy listens", LONG, || std::net::TcpStream::connect((HOST, self.port)).ok());
         }
     }
@@ -171,11 +179,10 @@ impl ApiProxy {
         lock(&self.state).acceptor = acceptor(certificate, key);
     }
 
-    /// Returns one pod's maximum number of concurrent requests, and its total number of requests.
-    pub fn request_counts(&self, address: &str) -> (usize, usize) {
-        let RequestCounts { peak, total, .. } =
-            lock(&self.state).counts.get(&address.parse().expect("an address")).copied().unwrap_or_default();
-        (peak, total)
+    /// Returns the counts of the pod with this IP address.
+    pub fn request_counts(&self, address: &str) -> RequestCounts {
+        let address = address.parse().expect("an address");
+        lock(&self.state).counts.get(&address).copied().unwrap_or_default()
     }
 }
 
@@ -188,16 +195,20 @@ struct Forwarder {
     upstream: u16,
 }
 
+/// Accepts connections, except during [`ApiFault::Refused`], until the proxy is dropped.
 async fn serve(address: SocketAddr, forwarder: Forwarder) {
     let mut fault = forwarder.fault.clone();
+
     while fault.wait_for(|fault| *fault != ApiFault::Refused).await.is_ok() {
+        // Leaving the loop drops these, which closes the port and every connection.
         let listener = TcpListener::bind(address).await.expect("the port is free");
         let mut connections = JoinSet::new();
+
         loop {
             tokio::select! {
                 changed = fault.wait_for(|fault| *fault == ApiFault::Refused) => match changed {
                     Ok(_) => break,
-                    Err(_) => return,
+                    Err(_proxy_dropped) => return,
                 },
                 Ok((stream, from)) = listener.accept() => {
                     connections.spawn(connection(stream, from.ip(), forwarder.clone()));
@@ -208,32 +219,41 @@ async fn serve(address: SocketAddr, forwarder: Forwarder) {
 }
 
 async fn connection(stream: TcpStream, from: IpAddr, forwarder: Forwarder) {
+    // A connection stays with the API server that it has reached.
+    let has_two_servers = matches!(forwarder.current_fault(), ApiFault::OneOfTwo(_));
+    let is_healthy = has_two_servers && lock(&forwarder.state).rng.one_in(2);
+
+    // Some cases present a certificate that the client must reject.
     let acceptor = lock(&forwarder.state).acceptor.clone();
-    let is_healthy = matches!(forwarder.now(), ApiFault::OneOfTwo(_)) && lock(&forwarder.state).rng.one_in(2);
     let Ok(stream) = acceptor.accept(stream).await else { return };
+
     let service = hyper::service::service_fn(move |request| {
         let forwarder = forwarder.clone();
         async move {
-            let _in_flight = InFlightGuard::take(&forwarder, from);
+            let _in_flight = InFlightGuard::new(&forwarder.state, from);
             forwarder.answer(request, is_healthy).await
         }
     });
+
+    // The injected faults make connections fail, and the cases check what the client does then.
     let _ = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
 }
 
 impl Forwarder {
-    fn now(&self) -> ApiFault {
+    fn current_fault(&self) -> ApiFault {
         *self.fault.borrow()
     }
 
     /// Fires the trigger if it waits for this method, and returns the action on the request.
     fn action_for(&self, method: &Method) -> Once {
-        let Some(trigger) = lock(&self.state).trigger.take_if(|trigger| trigger.method == method) else {
-            return Once::Pass;
-        };
+        let trigger = lock(&self.state).trigger.take_if(|trigger| trigger.method == method);
+        let Some(trigger) = trigger else { return Once::Pass };
+
         if let Once::Begin(fault) = trigger.action {
             trigger.fault.send_replace(fault);
         }
+
+        // A case that does not need the arrival time has dropped the receiver.
         let _ = trigger.arrived.send(clock::now());
         trigger.action
     }
@@ -241,9 +261,12 @@ impl Forwarder {
     /// Answers a request. `is_healthy` is true if its connection reached the healthy one of two API servers.
     async fn answer(&self, request: Request<Incoming>, is_healthy: bool) -> io::Result<Response<Body>> {
         let action = self.action_for(request.method());
-        let is_watch = request.uri().query().is_some_and(|query| query.contains("watch=true"));
-        match self.now() {
-            _ if matches!(action, Once::Throttle) => return rejection(429, 1),
+        if matches!(action, Once::Throttle) {
+            return rejection(429, 1);
+        }
+
+        // These faults act before the API server sees the request.
+        match self.current_fault() {
             ApiFault::Status(status, seconds) => return rejection(status, seconds),
             ApiFault::Throttled(percent) if lock(&self.state).rng.between(1, 100) <= percent => {
                 return rejection(429, 1);
@@ -258,30 +281,56 @@ impl Forwarder {
             | ApiFault::OneOfTwo(_)
             | ApiFault::LaggingWatch(_) => {}
         }
-        let stream = TcpStream::connect((HOST, self.upstream)).await?;
-        let stream = self.server.connect(ServerName::try_from(HOST).map_err(io::Error::other)?, stream).await?;
-        let (mut sender, connection) =
-            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-        tokio::spawn(connection);
-        let (head, body) = sender.send_request(request).await.map_err(io::Error::other)?.into_parts();
+
+        let is_watch = request.uri().query().is_some_and(|query| query.contains("watch=true"));
+        let (head, body) = self.forward(request).await?.into_parts();
+
+        // The API server has applied the request, so the remaining faults act only on its response.
         if matches!(action, Once::LoseReply) {
             std::future::pending::<()>().await;
         }
-        self.wait().await;
-        let (forwarder, body) = (self.clone(), if is_watch { self.events(Body::new(body)) } else { Body::new(body) });
+        self.delay().await;
+
+        let mut body = Body::new(body);
+        if is_watch {
+            body = self.with_watch_faults(body);
+        }
+        Ok(Response::from_parts(head, self.with_delays(body)))
+    }
+
+    /// Sends a request to the API server, on a connection of its own.
+    async fn forward(&self, request: Request<Incoming>) -> io::Result<Response<Incoming>> {
+        let name = ServerName::try_from(HOST).map_err(io::Error::other)?;
+        let stream = TcpStream::connect((HOST, self.upstream)).await?;
+        let stream = self.server.connect(name, stream).await?;
+
+        let (mut sender, connection) =
+            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
+        tokio::spawn(connection);
+
+        sender.send_request(request).await.map_err(io::Error::other)
+    }
+
+    /// Delays each part of a body while the API server is slow.
+    fn with_delays(&self, body: Body) -> Body {
+        let forwarder = self.clone();
         let parts = body.into_data_stream().then(move |part| {
             let forwarder = forwarder.clone();
             async move {
-                forwarder.wait().await;
+                forwarder.delay().await;
                 part
             }
         });
-        Ok(Response::from_parts(head, Body::from_stream(parts)))
+        Body::from_stream(parts)
     }
 
     /// Applies the faults of a watch to its events.
-    fn events(&self, body: Body) -> Body {
-        let (began, forwarder, (sender, queue)) = (clock::now(), self.clone(), mpsc::unbounded_channel());
+    fn with_watch_faults(&self, body: Body) -> Body {
+        let began = clock::now();
+        let forwarder = self.clone();
+        let (sender, queue) = mpsc::unbounded_channel();
+
+        // A task reads the events as they arrive, so that their lags do not add up.
         tokio::spawn(async move {
             let mut events = body.into_data_stream();
             loop {
@@ -290,12 +339,19 @@ impl Forwarder {
                     () = sender.closed() => None,
                 };
                 let Some(event) = event else { return };
-                let lag = if let ApiFault::LaggingWatch(lag) = forwarder.now() { lag } else { Duration::ZERO };
-                if began >= lock(&forwarder.state).silent_before {
-                    let _ = sender.send((clock::now() + lag, event));
+
+                let is_silenced = began < lock(&forwarder.state).silent_before;
+                if is_silenced {
+                    continue;
+                }
+
+                let due = clock::now() + forwarder.watch_lag();
+                if sender.send((due, event)).is_err() {
+                    return;
                 }
             }
         });
+
         Body::from_stream(stream::unfold(queue, |mut queue| async move {
             let (due, event) = queue.recv().await?;
             be_slow(due.since(clock::now())).await;
@@ -303,8 +359,12 @@ impl Forwarder {
         }))
     }
 
-    async fn wait(&self) {
-        if let ApiFault::Slow(time) | ApiFault::Stalled(time) = self.now() {
+    fn watch_lag(&self) -> Duration {
+        if let ApiFault::LaggingWatch(lag) = self.current_fault() { lag } else { Duration::ZERO }
+    }
+
+    async fn delay(&self) {
+        if let ApiFault::Slow(time) | ApiFault::Stalled(time) = self.current_fault() {
             be_slow(time).await;
         }
     }
@@ -315,40 +375,52 @@ fn rejection(status: u16, retry_after: u32) -> io::Result<Response<Body>> {
 }
 
 /// A guard that counts a request as in flight until it is dropped.
-struct InFlightGuard<'a>(&'a Forwarder, IpAddr);
+struct InFlightGuard<'a> {
+    state: &'a Mutex<State>,
+    from: IpAddr,
+}
 
 impl<'a> InFlightGuard<'a> {
-    fn take(forwarder: &'a Forwarder, from: IpAddr) -> Self {
-        let mut state = lock(&forwarder.state);
-        let entry = state.counts.entry(from).or_default();
-        entry.now += 1;
-        entry.total += 1;
-        entry.peak = entry.peak.max(entry.now);
-        drop(state);
-        Self(forwarder, from)
+    fn new(state: &'a Mutex<State>, from: IpAddr) -> Self {
+        let mut locked = lock(state);
+        let counts = locked.counts.entry(from).or_default();
+        counts.in_flight += 1;
+        counts.total += 1;
+        counts.peak = counts.peak.max(counts.in_flight);
+
+        Self { state, from }
     }
 }
 
 impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
-        lock(&self.0.state).counts.entry(self.1).or_default().now -= 1;
+        lock(self.state).counts.entry(self.from).or_default().in_flight -= 1;
     }
 }
 
 fn acceptor(certificate: &Path, key: &Path) -> TlsAcceptor {
     let chain = CertificateDer::pem_file_iter(certificate).expect("the API server's certificate");
+    let chain = chain.map(|certificate| certificate.expect("a certificate")).collect();
     let key = PrivateKeyDer::from_pem_file(key).expect("the API server's key");
-    let config = ServerConfig::builder_with_provider(ring::default_provider().into());
-    let config = config.with_safe_default_protocol_versions().expect("default TLS versions").with_no_client_auth();
-    let config = config.with_single_cert(chain.map(|one| one.expect("a certificate")).collect(), key);
-    TlsAcceptor::from(Arc::new(config.expect("the key matches the certificate")))
+
+    let config = ServerConfig::builder_with_provider(redleader::crypto::provider().into())
+        .with_safe_default_protocol_versions()
+        .expect("default TLS versions")
+        .with_no_client_auth()
+        .with_single_cert(chain, key)
+        .expect("the key matches the certificate");
+    TlsAcceptor::from(Arc::new(config))
 }
 
 fn connector(pki: &Path) -> TlsConnector {
+    let ca = CertificateDer::from_pem_file(pki.join("ca.crt")).expect("the CA");
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(pki.join("ca.crt")).expect("the CA")).expect("a certificate");
-    let config = ClientConfig::builder_with_provider(ring::default_provider().into());
-    let config =
-        config.with_safe_default_protocol_versions().expect("default TLS versions").with_root_certificates(roots);
-    TlsConnector::from(Arc::new(config.with_no_client_auth()))
+    roots.add(ca).expect("a certificate");
+
+    let config = ClientConfig::builder_with_provider(redleader::crypto::provider().into())
+        .with_safe_default_protocol_versions()
+        .expect("default TLS versions")
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    TlsConnector::from(Arc::new(config))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::api_proxy::{ApiFault, ApiProxy};
+use crate::api_proxy::{ApiFault, ApiProxy, RequestCounts};
 use crate::audit::{self, account_entries, verb_and_resource};
 use crate::case::Case;
 use crate::cases::api::{COOLDOWN, report_recovery};
@@ -231,12 +231,13 @@ fn lead_through(release: &Release<'_>, proxy: &ApiProxy, (stepped_down, pod): (&
 const MAX_CONCURRENT: usize = 7;
 
 fn check_in_flight(proxy: &ApiProxy, pods: &[Value]) {
-    let requests: Vec<(usize, usize)> = pods.iter().map(|pod| proxy.request_counts(address(pod))).collect();
-    let (max, total) =
-        (requests.iter().map(|(max, _)| *max).max(), requests.iter().map(|(_, total)| total).sum::<usize>());
-    let text = format!("at most {} of one replica at a time, {total} of all three so far", max.unwrap_or_default());
+    let counts: Vec<RequestCounts> = pods.iter().map(|pod| proxy.request_counts(address(pod))).collect();
+    let peak = counts.iter().map(|counts| counts.peak).max().unwrap_or_default();
+    let total: usize = counts.iter().map(|counts| counts.total).sum();
+
+    let text = format!("at most {peak} of one replica at a time, {total} of all three so far");
     figure("calls that stall, 429, 409, 500, refused connections: requests that wait", &text);
-    assert!(max.is_some_and(|max| (1..=MAX_CONCURRENT).contains(&max)), "{requests:?}");
+    assert!((1..=MAX_CONCURRENT).contains(&peak), "{counts:?}");
 }
 
 /// The time during which an unanswered request could still be applied.

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use thiserror::Error;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{ResolvesClientCert, WebPkiServerVerifier, verify_server_name};
-use tokio_rustls::rustls::crypto::{self, CryptoProvider};
+use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
@@ -72,7 +72,7 @@ impl TlsFiles {
     /// Fails on the first file that cannot be used.
     pub fn check(&self) -> Result<(), TlsFileError> {
         self.ca_certificates()?;
-        self.identity(&crypto::ring::default_provider())?;
+        self.identity(&crate::crypto::provider())?;
         Ok(())
     }
 
@@ -201,7 +201,7 @@ impl TlsFileError {
 /// Builds the TLS configuration. Blocks on file IO, so it must not run on the event loop.
 pub(super) fn client(files: &TlsFiles) -> Result<Client, Failure> {
     // Name the provider: a process may link two, and rustls then has no default.
-    let provider = Arc::new(crypto::ring::default_provider());
+    let provider = Arc::new(crate::crypto::provider());
     let (roots, given) = match files.ca_certificates().map_err(TlsFileError::into_failure)? {
         Some((roots, given)) => (Arc::new(roots), given),
         None => (system_roots(), Vec::new()),

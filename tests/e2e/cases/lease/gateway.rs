@@ -5,7 +5,6 @@ use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -88,7 +87,7 @@ fn listen() -> (TcpListener, u16) {
 fn tls(cluster: &Cluster) -> Arc<ServerConfig> {
     let pki = cluster.root().join("pki");
     let certificate = |name| CertificateDer::from_pem_file(pki.join(name)).expect("a certificate");
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(redleader::crypto::provider());
     let mut roots = RootCertStore::empty();
     roots.add(certificate("ca.crt")).expect("the CA");
     let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), Arc::clone(&provider));
