@@ -44,44 +44,64 @@ fn partitioned_leader(cluster: &Cluster) {
     let pods = release.pods();
     let isolated_pod = pod_named(&pods, &isolated);
     wait_until("/routez returns 200 on every pod", LONG, || pods.iter().all(|pod| routez(pod) == Some(200)));
+
+    // Three observers run until the end: the pollers of /routez, the caller of the Service, and the routing samples.
     let firewall = Firewall::around(address(isolated_pod));
     let pollers: Vec<Poller> = pods.iter().map(|pod| Poller::start(pod, "/routez")).collect();
     let service = release.service();
-    let (caller, began) = (Caller::start(&service), boot_ms());
-    resign(redleader(&isolated), COOLDOWN);
+    let caller = Caller::start(&service);
     let mut routed = Routed::default();
-    let next = eventually("another pod leads", LONG, || {
+
+    // The leader resigns, but cannot remove its own label.
+    let resigned_at = boot_ms();
+    resign(redleader(&isolated), COOLDOWN);
+    let successor = eventually("another pod leads", LONG, || {
         routed.sample(&release);
         leading(&pods).map(name).filter(|pod| *pod != isolated)
     });
+
+    let has_role = |pod: &str, role: &str| release.role(pod).as_deref() == Some(role);
     wait_until("the successor clears the label", LONG, || {
         routed.sample(&release);
-        let has_role = |pod: &str, role: &str| release.role(pod).as_deref() == Some(role);
-        has_role(&isolated, "standby") && has_role(&next, "leader")
+        has_role(&isolated, "standby") && has_role(&successor, "leader")
     });
-    let cleared = seconds_since(began);
+    let cleared = seconds_since(resigned_at);
     figure("leader partitioned from the API", &format!("label cleared {cleared:.1} s after resign"));
+
+    // The successor serves for as long as the partition lasts.
     wait_until("the successor answers", LONG, || {
         routed.sample(&release);
-        call(&service).as_ref() == Some(&next)
+        call(&service).as_ref() == Some(&successor)
     });
     stays_true("the partitioned pod reports a pending label", partition_length(), || {
         routed.sample(&release);
         pending(isolated_pod) == 1.0
     });
-    let back = boot_ms();
+
+    let healed_at = boot_ms();
     drop(firewall);
     wait_until("the healed pod publishes its state", LONG, || {
         routed.sample(&release);
         let is_published = pending(isolated_pod) == 0.0 && routez(isolated_pod) == Some(200);
         is_published && reason(&release, &isolated) == "Resign"
     });
-    report_recovery("partitioned leader, after healing", back);
+    report_recovery("partitioned leader, after healing", healed_at);
+
+    // Finishing the caller asserts that no two pods answered at once.
     caller.finish();
     routed.check();
+
     let polled: Vec<(String, Vec<Reply>)> = pollers.into_iter().map(Poller::finish).collect();
-    check_routez(&release, (&isolated, &next), &polled, back);
-    release.wait_published(&next);
+    let elected_at = logged_at(&release, &successor, "elected");
+    for (pod, replies) in &polled {
+        if *pod == isolated {
+            check_partitioned_routez(replies, elected_at, healed_at);
+        } else {
+            assert!(replies.iter().all(|reply| reply.status == 200), "{pod}: {replies:?}");
+        }
+    }
+
+    release.wait_published(&successor);
     release.uninstall();
 }
 
@@ -89,60 +109,64 @@ fn partitioned_leader(cluster: &Cluster) {
 #[derive(Default)]
 struct Routed {
     samples: usize,
-    none: usize,
+    /// The number of samples in which no pod received traffic.
+    empty_samples: usize,
 }
 
 impl Routed {
     fn sample(&mut self, release: &Release<'_>) {
-        let labelled =
-            || -> Vec<Value> { release.pods().into_iter().filter(|pod| role(pod) == Some("leader")).collect() };
-        // Read the labels before and after the probes, to prove that two pods received traffic at the same time.
-        let before = labelled();
-        let once: Vec<&Value> = before.iter().filter(|pod| routez(pod) == Some(200)).collect();
-        let twice: Vec<String> = once.iter().filter(|pod| routez(pod) == Some(200)).map(|pod| name(pod)).collect();
-        let after: Vec<String> = labelled().iter().map(name).collect();
-        let both: Vec<&String> = twice.iter().filter(|pod| after.contains(pod)).collect();
-        assert_safe!(both.len() <= 1, "several pods get traffic: {both:?}");
+        // The reads are not atomic. Only pods that pass each check twice have received traffic at the same time.
+        let mut routed = labelled_as_leader(release);
+        routed.retain(|pod| routez(pod) == Some(200));
+        routed.retain(|pod| routez(pod) == Some(200));
+        let still_labelled: Vec<String> = labelled_as_leader(release).iter().map(name).collect();
+        let routed: Vec<String> = routed.iter().map(name).filter(|pod| still_labelled.contains(pod)).collect();
+        assert_safe!(routed.len() <= 1, "several pods get traffic: {routed:?}");
+
         self.samples += 1;
-        self.none += usize::from(both.is_empty());
+        if routed.is_empty() {
+            self.empty_samples += 1;
+        }
     }
 
     fn check(&self) {
-        let Self { samples, none } = self;
-        figure("partitioned leader, routing", &format!("never two pods in {samples} samples, none in {none}"));
-        assert!(none < samples, "no pod ever got traffic");
+        let Self { samples, empty_samples } = self;
+        figure("partitioned leader, routing", &format!("never two pods in {samples} samples, none in {empty_samples}"));
+        assert!(empty_samples < samples, "no pod ever got traffic");
     }
 }
 
-/// Checks that `/routez` of the partitioned pod returns 503 from before its successor's election until `back`, and that
-/// the other pods return 200.
-fn check_routez(release: &Release<'_>, (isolated, next): (&str, &str), polled: &[(String, Vec<Reply>)], back: u64) {
-    let won = logged_at(release, next, "elected");
-    for (pod, replies) in polled {
-        if pod != isolated {
-            assert!(replies.iter().all(|reply| reply.status == 200), "{pod}: {replies:?}");
-            continue;
-        }
-        let down = replies.iter().find(|reply| reply.status == 503).expect("a 503 response");
-        let during_partition = replies.iter().filter(|reply| reply.sent >= down.sent && reply.received <= back);
-        let (mut count, mut last) = (0, 0);
-        for reply in during_partition {
-            assert_eq!(reply.status, 503, "{reply:?}, partitioned until {back}");
-            (count, last) = (count + 1, reply.received);
-        }
-        assert!(down.received < won, "503 at {down:?}, the successor won at {won}");
-        let (before, held) = (won - down.received, last - down.received);
-        let text = format!("503 from {before} ms before the successor's win on, {count} answers in {held} ms");
-        figure("partitioned leader, /routez", &text);
+fn labelled_as_leader(release: &Release<'_>) -> Vec<Value> {
+    release.pods().into_iter().filter(|pod| role(pod) == Some("leader")).collect()
+}
+
+/// Checks that `/routez` of the partitioned pod returns 503 from before its successor's election until the partition
+/// heals.
+fn check_partitioned_routez(replies: &[Reply], elected_at: u64, healed_at: u64) {
+    let first = replies.iter().find(|reply| reply.status == 503).expect("a 503 response");
+    assert!(first.received < elected_at, "503 at {first:?}, the successor won at {elected_at}");
+
+    let is_during_partition = |reply: &&Reply| reply.sent >= first.sent && reply.received <= healed_at;
+    let during_partition: Vec<&Reply> = replies.iter().filter(is_during_partition).collect();
+    for reply in &during_partition {
+        assert_eq!(reply.status, 503, "{reply:?}, partitioned until {healed_at}");
     }
+
+    let last = during_partition.last().expect("a response during the partition");
+    let lead = elected_at - first.received;
+    let held = last.received - first.received;
+    let count = during_partition.len();
+    let text = format!("503 from {lead} ms before the successor's win on, {count} answers in {held} ms");
+    figure("partitioned leader, /routez", &text);
 }
 
 /// Returns the time of the last log line with this message.
 fn logged_at(release: &Release<'_>, pod: &str, message: &str) -> u64 {
     let log = release.cluster.kubectl(&["logs", "-n", &release.name, pod, "-c", "redleader"]);
-    let lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let mut of_message = lines.filter(|line| line["message"] == message);
-    of_message.next_back().and_then(|line| line["boot_ms"].as_u64()).unwrap_or_else(|| panic!("{pod} logs {log}"))
+    let mut lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+
+    let last = lines.rfind(|line| line["message"] == message);
+    last.and_then(|line| line["boot_ms"].as_u64()).unwrap_or_else(|| panic!("{pod} logs {log}"))
 }
 
 /// Time limit from a leader's step-down to its exit: 2 s for the last writes to the unreachable API server, plus a
@@ -153,28 +177,35 @@ fn shutdown_while_partitioned(cluster: &Cluster) {
     let (release, isolated) = Release::up(cluster, "api-outage-leaving", &PUBLISHED, 3);
     release.wait_published(&isolated);
     let pods = release.pods();
-    let pid = redleader(&isolated);
-    let firewall = Firewall::around(address(pod_named(&pods, &isolated)));
-    let poller = Poller::start(pod_named(&pods, &isolated), "/readyz");
+    let isolated_pod = pod_named(&pods, &isolated);
+    let process = format!("/proc/{}", redleader(&isolated));
+
+    let firewall = Firewall::around(address(isolated_pod));
+    let poller = Poller::start(isolated_pod, "/readyz");
     release.cluster.kubectl(&["delete", "pod", "-n", &release.name, &isolated, "--wait=false"]);
-    let next = wait_next_leader(&pods, &[&isolated]);
-    wait_until("the process exits", LONG, || !std::path::Path::new(&format!("/proc/{pid}")).exists());
-    let exited = boot_ms();
+
+    let successor = wait_next_leader(&pods, &[&isolated]);
+    wait_until("the process exits", LONG, || !std::path::Path::new(&process).exists());
+    let exited_at = boot_ms();
+
+    // The last ready response marks the step-down.
     let (_, replies) = poller.finish();
-    let led =
-        replies.iter().filter(|reply| reply.status == 200).map(|reply| reply.received).max().expect("a 200 response");
-    let won = logged_at(&release, &next, "elected");
-    let (gap, exit) = (won.saturating_sub(led), exited - led);
+    let ready_replies = replies.iter().filter(|reply| reply.status == 200);
+    let led_until = ready_replies.map(|reply| reply.received).max().expect("a 200 response");
+    let gap = logged_at(&release, &successor, "elected").saturating_sub(led_until);
+    let exit = exited_at - led_until;
     figure(
         "SIGTERM of a leader partitioned from the API server",
         &format!("successor elected {gap} ms and process exited {exit} ms after the last ready response"),
     );
+
     // An unreleased key would remain for at least 6 s, which is the TTL minus the extend interval.
     assert!(gap < 4000, "{gap} ms");
     assert!(exit < MAX_EXIT_MILLIS, "{exit} ms");
+
     drop(firewall);
     release.settle(3);
-    release.wait_published(&next);
+    release.wait_published(&successor);
     release.uninstall();
 }
 

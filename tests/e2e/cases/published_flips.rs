@@ -1,6 +1,7 @@
 //! A readiness gate that flips constantly while another controller writes the same pods' status.
 
 use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use crate::pod::{
 use crate::release::{LONG, ONE_NODE, Release};
 use test_support::figures::figure;
 use test_support::scale;
-use test_support::wait::{boot_ms, eventually, let_time_pass};
+use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
 
 pub const CASES: &[Case] = &[Case::new(
     "concurrent-pod-writers",
@@ -51,45 +52,63 @@ fn two_writers(cluster: &Cluster) {
     release.install();
     release.settle(2);
     eventually("both gates are correct", LONG, || gates_are_right(&release));
-    let stop = AtomicBool::new(false);
-    let written = std::thread::scope(|scope| {
-        let writer = scope.spawn(|| write_concurrently(&release, &stop));
-        let flipped = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| flip(&release)));
-        stop.store(true, Ordering::Relaxed);
-        let written = writer.join().expect("the other writer loses no write");
-        flipped.unwrap_or_else(|err| std::panic::resume_unwind(err));
-        written
-    });
+
+    let written = flip_alongside_writer(&release);
     figure("the other writer", &format!("{written} writes of a condition, each found again, none lost"));
     eventually("Ready follows the gate", LONG, || ready_is_right(&release));
     events_are_rate_limited(&release, (boot_ms() - began) / 1000);
+
     external_edits_are_reverted(&release);
     eventually("Ready follows the gate", LONG, || ready_is_right(&release));
+
     role_is_namespaced(&release);
     remove(&release);
+}
+
+/// Flips the gates while the other controller writes. Returns the number of its writes.
+fn flip_alongside_writer(release: &Release<'_>) -> u64 {
+    let stop = AtomicBool::new(false);
+
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| write_concurrently(release, &stop));
+        // The scope waits for the writer, so the writer must stop after a panic too.
+        let flipped = catch_unwind(AssertUnwindSafe(|| flip(release)));
+        stop.store(true, Ordering::Relaxed);
+
+        let written = writer.join().expect("the other writer loses no write");
+        if let Err(panic) = flipped {
+            resume_unwind(panic);
+        }
+        written
+    })
 }
 
 /// Hands over leadership repeatedly, and waits each time until the conditions and labels of both pods match.
 fn flip(release: &Release<'_>) {
     let began = boot_ms();
     let pods = release.pods();
-    let processes = pods.iter().map(|pod| (name(pod), redleader(&name(pod))));
-    let processes: BTreeMap<String, u32> = processes.collect();
+    let processes: BTreeMap<String, u32> = pods.iter().map(|pod| (name(pod), redleader(&name(pod)))).collect();
+
     let mut seen = 0;
     for _ in 0..handovers() {
         let leader = eventually("a leader is elected", LONG, || leading(&pods).map(name));
-        let before = token(pod_named(&pods, &leader));
+        let old_token = token(pod_named(&pods, &leader));
         resign(processes[&leader], "200ms");
+
         let next = eventually("there is another leadership", LONG, || {
-            leading(&pods).map(name).filter(|next| token(pod_named(&pods, next)) != before)
+            leading(&pods).map(name).filter(|next| token(pod_named(&pods, next)) != old_token)
         });
-        eventually("the gates show the new leader", LONG, || {
-            let report = gates_show(release, &next).is_some();
-            seen += usize::from(report);
-            // Stop retrying if the pod has lost leadership in the meantime.
-            (report || name(leading(&pods)?) != next).then_some(())
+
+        wait_until("the gates show the new leader", LONG, || {
+            if gates_show(release, &next).is_some() {
+                seen += 1;
+                return true;
+            }
+            // Stop retrying if another pod has taken over in the meantime.
+            leading(&pods).is_some_and(|pod| name(pod) != next)
         });
     }
+
     let text = format!("{seen} of {} handovers seen in both gates, in {:.0} s", handovers(), seconds_since(began));
     figure("gate", &text);
     assert!(2 * seen > handovers(), "{text}");
@@ -118,25 +137,26 @@ fn ready_is_right(release: &Release<'_>) -> Option<()> {
 /// Acts as another controller, which alternately patches its condition and replaces the whole status. It is the
 /// condition's only writer, so it must always read back its last write. Returns the number of writes.
 fn write_concurrently(release: &Release<'_>, stop: &AtomicBool) -> u64 {
-    let mut written = 0;
     let paths: Vec<String> = release.pods().iter().map(|pod| release.pod_path(&name(pod))).collect();
+
+    let mut written = 0;
     while !stop.load(Ordering::Relaxed) {
         for path in &paths {
             written += 1;
             let message = written.to_string();
+
+            // The writes alternate between two pods, so each pod gets both kinds.
             if written % 4 < 2 {
-                merge_other(release, path, &message)
+                merge_other(release, path, &message);
             } else {
-                replace_other(release, path, &message)
+                replace_other(release, path, &message);
             }
+
             let pod = release.cluster.get(path).expect("the pod is there");
-            assert_eq!(
-                other(&pod),
-                Some(message.as_str()),
-                "the other controller's condition is lost: {}",
-                pod["status"]
-            );
+            let status = &pod["status"];
+            assert_eq!(other(&pod), Some(message.as_str()), "the other controller's condition is lost: {status}");
         }
+
         let_time_pass("pause between writes", Duration::from_millis(50));
     }
     written
@@ -161,6 +181,7 @@ fn replace_other(release: &Release<'_>, path: &str, message: &str) {
         let conditions = pod["status"]["conditions"].as_array_mut()?;
         conditions.retain(|condition| condition["type"] != OTHER);
         conditions.push(json!({"type": OTHER, "status": "True", "message": message}));
+
         let (status, answer) = release.cluster.request("PUT", &format!("{path}/status"), &pod.to_string())?;
         assert!(matches!(status, 200 | 409), "{answer}");
         (status == 200).then_some(())
@@ -170,36 +191,45 @@ fn replace_other(release: &Release<'_>, path: &str, message: &str) {
 /// Checks that the Events stay within the documented rate, and that each is in its pod's namespace and refers to that
 /// pod.
 fn events_are_rate_limited(release: &Release<'_>, seconds: u64) {
+    const CONTROLLER: &str = "redleader.dev/redleader";
+
     let pods = release.pods();
-    let all = release.cluster.list("/apis/events.k8s.io/v1/events");
-    let old = release.cluster.list("/api/v1/namespaces/team-a/events");
+    let all_events = release.cluster.list("/apis/events.k8s.io/v1/events");
+    let core_events = release.cluster.list("/api/v1/namespaces/team-a/events");
+
     let mut counts = Vec::new();
     for pod in &pods {
+        let pod_name = name(pod);
         let uid = &pod["metadata"]["uid"];
-        let about = |event: &&Value| {
-            event["reportingController"] == "redleader.dev/redleader" && event["regarding"]["name"] == name(pod)
-        };
-        let events: Vec<&Value> = all.iter().filter(about).collect();
+
+        let is_ours =
+            |event: &&Value| event["reportingController"] == CONTROLLER && event["regarding"]["name"] == pod_name;
+        let events: Vec<&Value> = all_events.iter().filter(is_ours).collect();
         for event in &events {
             assert_eq!(event["metadata"]["namespace"], "team-a", "{event}");
-            let regarding = &event["regarding"];
-            assert_eq!((&regarding["kind"], &regarding["uid"]), (&json!("Pod"), uid), "{event}");
+            assert_eq!(event["regarding"]["kind"], "Pod", "{event}");
+            assert_eq!(event["regarding"]["uid"], *uid, "{event}");
         }
-        let involved = old.iter().filter(|event| event["involvedObject"]["uid"] == *uid).filter(|event| {
-            event["involvedObject"]["kind"] == "Pod" && event["reportingComponent"] == "redleader.dev/redleader"
-        });
-        assert_eq!(involved.count(), events.len(), "the core/v1 API has the same Events");
         counts.push(events.len() as u64);
-        let printed = release.cluster.kubectl(&["describe", "pod", "-n", "team-a", &name(pod)]);
+
+        // `kubectl describe` reads the Events through the older API.
+        let is_ours_in_core = |event: &&Value| {
+            let object = &event["involvedObject"];
+            event["reportingComponent"] == CONTROLLER && object["kind"] == "Pod" && object["uid"] == *uid
+        };
+        let in_core = core_events.iter().filter(is_ours_in_core).count();
+        assert_eq!(in_core, events.len(), "the core/v1 API has the same Events");
+        let printed = release.cluster.kubectl(&["describe", "pod", "-n", "team-a", &pod_name]);
         assert!(printed.contains("LeaderElected") && printed.contains("LeaderSteppedDown"), "{printed}");
+
         // A concurrent change by the other replica to its own pod must not be logged as an error.
-        let fault = line_with(&log(release, &name(pod)), &["cannot publish", "422"]);
-        assert_eq!(fault, None);
+        assert_eq!(line_with(&log(release, &pod_name), &["cannot publish", "422"]), None);
     }
+
     let most = EVENT_BURST + seconds / 60;
+    let transitions = 2 * handovers();
     let text = format!(
-        "{} transitions of two replicas in {seconds} s: {counts:?} Events, at most {most} each are documented",
-        2 * handovers()
+        "{transitions} transitions of two replicas in {seconds} s: {counts:?} Events, at most {most} each are documented"
     );
     figure("Events of a flapping leadership", &text);
     assert!(counts.iter().all(|count| (EVENT_BURST..=most).contains(count)), "{counts:?}");
@@ -209,6 +239,7 @@ fn events_are_rate_limited(release: &Release<'_>, seconds: u64) {
 fn external_edits_are_reverted(release: &Release<'_>) {
     let leader = release.leader().expect("a leader is elected");
     let path = release.pod_path(&leader);
+
     let label = |value: Value| release.cluster.patch(&path, &json!({"metadata": {"labels": {ROLE: value}}}));
     let edits: [(&str, &dyn Fn() -> Value); 4] = [
         ("condition deleted", &|| patch_status(release, &path, &json!({"$patch": "delete", "type": LEADER}))),
@@ -216,10 +247,12 @@ fn external_edits_are_reverted(release: &Release<'_>) {
         ("label deleted", &|| label(Value::Null)),
         ("label standby", &|| label(json!("standby"))),
     ];
+
     for (what, edit) in edits {
         let edited = edit();
         let is_unchanged = condition(&edited, LEADER) == Some("True") && role(&edited) == Some("leader");
         assert!(!is_unchanged, "{what}: the edit did nothing");
+
         let began = boot_ms();
         eventually(what, LONG, || gates_are_right(release));
         figure("reverting external changes", &format!("{what}: {} ms", boot_ms() - began));
@@ -231,9 +264,11 @@ fn role_is_namespaced(release: &Release<'_>) {
     for kind in ["roles", "rolebindings"] {
         let all = release.cluster.list(&format!("/apis/rbac.authorization.k8s.io/v1/{kind}"));
         let ours: Vec<&Value> = all.iter().filter(|object| name(object) == "web").collect();
-        assert!(ours.iter().all(|object| object["metadata"]["namespace"] == "team-a") && ours.len() == 1, "{ours:?}");
+        assert_eq!(ours.len(), 1, "{ours:?}");
+        assert_eq!(ours[0]["metadata"]["namespace"], "team-a", "{ours:?}");
     }
-    let all = release.cluster.list("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings");
-    let account = |binding: &Value| binding["subjects"].to_string().contains("\"team-a\"");
-    assert!(!all.iter().any(account), "unexpected ClusterRoleBinding");
+
+    let cluster_bindings = release.cluster.list("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings");
+    let binds_our_account = |binding: &Value| binding["subjects"].to_string().contains("\"team-a\"");
+    assert!(!cluster_bindings.iter().any(binds_our_account), "unexpected ClusterRoleBinding");
 }

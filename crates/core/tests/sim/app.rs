@@ -36,23 +36,56 @@ enum State {
     Absent,
 }
 
+/// A state that was reported to one process of a replica.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Report {
+    generation: u32,
+    state: State,
+}
+
 #[derive(Clone, Copy)]
 struct App {
     state: State,
-    /// The process that was last notified, and the state that was reported to it.
-    reported: Option<(u32, State)>,
-    /// The last process that got SIGTERM.
+    last_report: Option<Report>,
+    /// The generation of the last process that got SIGTERM.
     terminated: Option<u32>,
     /// The end of the validity that the app was given, in true time.
     works_until: u64,
+}
+
+/// The way in which the replicas of a world learn the states of their apps.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    Detection,
+    HealthCheck,
+    /// An `Elector`, which has no app grace, and does not recover the lock of a dead process.
+    Library,
+}
+
+impl Source {
+    /// Returns the states that this source can report.
+    fn states(self) -> &'static [State] {
+        match self {
+            Self::Detection => &[State::Working, State::NotReady, State::Absent],
+            Self::HealthCheck => &[State::Working, State::Unhealthy],
+            Self::Library => &[State::Working, State::NotReady],
+        }
+    }
+
+    /// Returns the state that this source reports for an app that has crashed.
+    fn after_crash(self) -> State {
+        match self {
+            Self::Detection | Self::Library => State::NotReady,
+            Self::HealthCheck => State::Unhealthy,
+        }
+    }
 }
 
 struct Simulation {
     world: World,
     rng: Rng64,
     apps: Vec<App>,
-    /// The states that apps can have under this world's configuration.
-    states: &'static [State],
+    source: Source,
 }
 
 /// Runs the history of one seed. Returns its longest wait for a working leader, in percent of the bound.
@@ -63,20 +96,24 @@ pub fn history(seed: u64) -> Result<u64, String> {
     let ttl = world.profile.longest();
     world.profile.ranks = if rng.permille(300) { vec![2, 0, 1] } else { vec![0] };
     world.profile.min_tenure = Some(rng.pick(&[0, 500]));
-    // App detection, a health check, or the library, which has no app grace.
-    let (states, has_grace): (&[State], _) = rng.pick(&[
-        (&[State::Working, State::NotReady, State::Absent][..], true),
-        (&[State::Working, State::Unhealthy], true),
-        (&[State::Working, State::NotReady], false),
-    ]);
-    world.app_grace = has_grace.then(|| ttl * rng.pick(&[1, 3, 8]));
-    let apps = vec![App { state: State::Working, reported: None, terminated: None, works_until: 0 }; replicas];
+
+    let source = rng.pick(&[Source::Detection, Source::HealthCheck, Source::Library]);
+    world.app_grace = match source {
+        Source::Detection | Source::HealthCheck => Some(ttl * rng.pick(&[1, 3, 8])),
+        Source::Library => None,
+    };
+
     if setting("SEED").is_some() {
         world.trace = Trace::on();
     }
-    let mut simulation = Simulation { world, rng, apps, states };
+
+    let apps = vec![App { state: State::Working, last_report: None, terminated: None, works_until: 0 }; replicas];
+    let mut simulation = Simulation { world, rng, apps, source };
     let result = simulation.run();
-    simulation.world.trace.last(LINES).iter().for_each(|line| println!("{line}"));
+
+    for line in simulation.world.trace.last(LINES) {
+        println!("{line}");
+    }
     result.map_err(|message| format!("seed {seed}: {message}"))
 }
 
@@ -84,27 +121,39 @@ impl Simulation {
     fn run(&mut self) -> Result<u64, String> {
         let ttl = micros(self.world.profile.longest());
         let grace = self.world.app_grace.map_or(ttl, micros);
+
+        // Let the quarantine of the new lock pass.
+        self.advance(2 * ttl)?;
+
         let mut longest = 0;
-        self.advance(2 * ttl, |_| false)?;
         for _ in 0..BURSTS {
             for _ in 0..self.rng.between(1, 12) {
                 self.inject();
-                let most = self.rng.pick(&[ttl / 8, ttl, 2 * grace]);
-                let pause = self.rng.between(0, most);
-                self.advance(pause, |_| false)?;
+                let longest_pause = self.rng.pick(&[ttl / 8, ttl, 2 * grace]);
+                let pause = self.rng.between(0, longest_pause);
+                self.advance(pause)?;
             }
+
+            // The quiet period needs at least one working app.
             let recovered = self.rng.index(self.apps.len());
             self.apps[recovered].state = State::Working;
-            assert!(self.advance(4 * ttl, Self::is_quiet)?, "not every replica has restarted");
+            let is_quiet = self.advance_until(4 * ttl, Self::is_quiet)?;
+            assert!(is_quiet, "not every replica has restarted");
+
             longest = longest.max(self.wait_for_work(grace + ttl)?);
             longest = longest.max(self.crash_with_app(ttl)?);
         }
         Ok(longest)
     }
 
+    /// Injects a random fault, into the leader more often than into another replica.
     fn inject(&mut self) {
         let anyone = self.rng.index(self.apps.len());
-        let slot = self.leader().filter(|_| self.rng.permille(600)).unwrap_or(anyone);
+        let slot = match self.leader() {
+            Some(leader) if self.rng.permille(600) => leader,
+            Some(_) | None => anyone,
+        };
+
         match self.rng.between(0, 7) {
             0 => self.world.terminate(slot),
             1 => self.request(slot, Request::Yield { to: None }),
@@ -112,85 +161,119 @@ impl Simulation {
                 self.apps[slot].terminated = Some(self.world.candidates[slot].generation);
                 self.request(slot, Request::Shutdown);
             }
-            _ => self.apps[slot].state = self.rng.pick(self.states),
+            _ => self.apps[slot].state = self.rng.pick(self.source.states()),
         }
     }
 
     /// Kills a leader together with its app. If another replica can work, that costs no more than the lock's expiry.
     fn crash_with_app(&mut self, ttl: u64) -> Result<u64, String> {
-        // The library does not recover the lock of a dead process.
-        let Some(leader) = self.leader().filter(|_| self.world.app_grace.is_some()) else { return Ok(0) };
+        if self.source == Source::Library {
+            return Ok(0);
+        }
+        let Some(leader) = self.leader() else { return Ok(0) };
+
         let standby = (leader + 1) % self.apps.len();
         self.apps[standby].state = State::Working;
-        self.advance(3 * ttl, |_| false)?;
+        self.advance(3 * ttl)?;
+        // The standby may have taken over by priority.
         if self.leader() != Some(leader) {
             return Ok(0);
         }
-        self.apps[leader].state = self.states[1];
+
+        self.apps[leader].state = self.source.after_crash();
         self.world.terminate(leader);
+
         // A standby that has resigned campaigns last.
         self.wait_for_work(ttl + ttl / 8)
     }
 
+    /// Runs until the leader's app works. Returns the time that this took, in percent of `bound`.
     fn wait_for_work(&mut self, bound: u64) -> Result<u64, String> {
         let began = self.world.now;
-        let is_working = |this: &Self| this.leader().is_some_and(|slot| this.apps[slot].state == State::Working);
-        if self.advance(bound, is_working)? {
+        if self.advance_until(bound, Self::has_working_leader)? {
             return Ok((self.world.now - began) * 100 / bound);
         }
+
         let states: Vec<State> = self.apps.iter().map(|app| app.state).collect();
         Err(format!("no leader with a working app after {} ms: {:?} leads, {states:?}", bound / 1000, self.leader()))
     }
 
+    fn advance(&mut self, time: u64) -> Result<(), String> {
+        self.advance_until(time, |_| false).map(drop)
+    }
+
     /// Runs for `time`, or until `is_done`. Returns true if `is_done` holds.
-    fn advance(&mut self, time: u64, is_done: impl Fn(&Self) -> bool) -> Result<bool, String> {
+    fn advance_until(&mut self, time: u64, is_done: impl Fn(&Self) -> bool) -> Result<bool, String> {
         let end = self.world.now + time;
+
         while self.world.now < end && !is_done(self) {
-            let next = end.min(self.world.now + self.rng.between(1, CHECK_EVERY));
-            let before = self.world.last_token;
-            self.world.run_until(next, |world| world.last_token != before);
+            // Stop at each election, so that the validities are checked at its very moment.
+            let next_check = end.min(self.world.now + self.rng.between(1, CHECK_EVERY));
+            let token = self.world.last_token;
+            self.world.run_until(next_check, |world| world.last_token != token);
             self.check_promises()?;
-            (0..self.apps.len()).for_each(|slot| self.serve(slot));
+
+            for slot in 0..self.apps.len() {
+                self.report_change(slot);
+                self.read_validity(slot);
+            }
         }
         Ok(is_done(self))
     }
 
+    /// Fails if the app of a former leader still relies on its validity, or if a check of the world has failed.
     fn check_promises(&self) -> Result<(), String> {
-        let is_violated =
-            |slot: &usize| Some(*slot) != self.world.last_leader && self.world.now < self.apps[*slot].works_until;
-        match (0..self.apps.len()).find(is_violated) {
-            Some(slot) => Err(format!("a replica is elected while the app of candidate {slot} believes its validity")),
-            None => self.world.failure.clone().map_or(Ok(()), Err),
+        for (slot, app) in self.apps.iter().enumerate() {
+            let is_superseded = Some(slot) != self.world.last_leader;
+            if is_superseded && self.world.now < app.works_until {
+                return Err(format!("a replica is elected while the app of candidate {slot} believes its validity"));
+            }
         }
+
+        self.world.failure.clone().map_or(Ok(()), Err)
     }
 
-    /// Reports a change of the app's state to its replica, and lets a working app read `/leader` now and then.
-    fn serve(&mut self, slot: usize) {
-        let (state, generation) = (self.apps[slot].state, self.world.candidates[slot].generation);
-        let before = self.apps[slot].reported.replace((generation, state));
-        if before != Some((generation, state)) {
-            self.report(slot, state);
-        }
-        let now = self.world.clock_now(slot);
-        let candidate = &mut self.world.candidates[slot];
-        let Some(process) = &mut candidate.process else { return };
-        let validity = process.core.leadership().valid_for(now);
-        if state == State::Working && !validity.is_zero() && self.rng.permille(200) {
-            let until = now + validity.min(self.rng.pick(&[Duration::from_secs(2), Duration::MAX]));
-            process.core.promise(until);
-            self.apps[slot].works_until = self.apps[slot].works_until.max(candidate.clock.when(until.as_micros()));
-        }
+    /// Returns the report that a replica's current process must have got.
+    fn due_report(&self, slot: usize) -> Report {
+        Report { generation: self.world.candidates[slot].generation, state: self.apps[slot].state }
     }
 
-    fn report(&mut self, slot: usize, state: State) {
-        let is_ready = matches!(state, State::Working | State::Unhealthy);
+    /// Reports the app's state to its replica, if the state has changed or the replica has restarted.
+    fn report_change(&mut self, slot: usize) {
+        let report = self.due_report(slot);
+        if self.apps[slot].last_report == Some(report) {
+            return;
+        }
+        self.apps[slot].last_report = Some(report);
+
+        let is_ready = matches!(report.state, State::Working | State::Unhealthy);
+        let is_healthy = matches!(report.state, State::Working | State::NotReady);
         self.request(slot, Request::Readiness(if is_ready { Readiness::Ready } else { Readiness::NotReady }));
-        self.request(slot, Request::Health(matches!(state, State::Working | State::NotReady)));
+        self.request(slot, Request::Health(is_healthy));
+
         // App detection resigns early if the leader's app has disappeared, but not if its probe fails.
-        let is_detected = state == State::NotReady && self.world.app_grace.is_some();
+        let is_detected = report.state == State::NotReady && self.source != Source::Library;
         if is_detected && self.leader() == Some(slot) && self.rng.permille(500) {
             self.request(slot, Request::Resign { reason: StepDown::AppUnhealthy, cooldown: Duration::ZERO });
         }
+    }
+
+    /// Lets a working app read `/leader` now and then, and rely on the validity in the response.
+    fn read_validity(&mut self, slot: usize) {
+        let now = self.world.clock_now(slot);
+        let app = &mut self.apps[slot];
+        let candidate = &mut self.world.candidates[slot];
+        let Some(process) = &mut candidate.process else { return };
+
+        let validity = process.core.leadership().valid_for(now);
+        if app.state != State::Working || validity.is_zero() || !self.rng.permille(200) {
+            return;
+        }
+
+        let limit = self.rng.pick(&[Duration::from_secs(2), Duration::MAX]);
+        let until = now + validity.min(limit);
+        process.core.promise(until);
+        app.works_until = app.works_until.max(candidate.clock.when(until.as_micros()));
     }
 
     fn request(&mut self, slot: usize, request: Request) {
@@ -200,10 +283,15 @@ impl Simulation {
 
     /// Returns true if every replica runs, is not terminating, and knows the state of its app.
     fn is_quiet(&self) -> bool {
-        self.apps.iter().zip(&self.world.candidates).all(|(app, candidate)| {
+        self.apps.iter().enumerate().all(|(slot, app)| {
+            let candidate = &self.world.candidates[slot];
             let is_running = candidate.process.is_some() && app.terminated != Some(candidate.generation);
-            is_running && app.reported == Some((candidate.generation, app.state))
+            is_running && app.last_report == Some(self.due_report(slot))
         })
+    }
+
+    fn has_working_leader(&self) -> bool {
+        self.leader().is_some_and(|slot| self.apps[slot].state == State::Working)
     }
 
     fn leader(&self) -> Option<usize> {

@@ -42,11 +42,13 @@ const HISTORIES: [History; 6] = [
 
 /// Runs one world and returns its violation, if any.
 pub fn failure(seed: u64, mutant: Option<Mutant>) -> Option<String> {
-    let mut world =
-        world(seed, 2 + usize::from(seed.is_multiple_of(5)), if seed.is_multiple_of(2) { 1 } else { 3 }, 500);
+    let replicas = if seed.is_multiple_of(5) { 3 } else { 2 };
+    let servers = if seed.is_multiple_of(2) { 1 } else { 3 };
+    let mut world = world(seed, replicas, servers, 500);
     if let Some(mutant) = mutant {
         world.activate(mutant);
     }
+
     let history = world.fault_rng.pick(&HISTORIES);
     match history {
         History::BacklogExpired | History::Upgraded => world.keep_data(history),
@@ -54,6 +56,7 @@ pub fn failure(seed: u64, mutant: Option<Mutant>) -> Option<String> {
             world.lose_data(history)
         }
     }
+
     world.failure.map(|failure| format!("{history:?}, seed {seed}, {failure}"))
 }
 
@@ -74,11 +77,19 @@ impl World {
         self.last_leader.unwrap_or_default()
     }
 
+    fn standbys_of(&self, leader: usize) -> Vec<usize> {
+        (0..self.candidates.len()).filter(|slot| *slot != leader).collect()
+    }
+
     /// Checks that the leader stays when no data is lost.
     fn keep_data(&mut self, history: History) {
-        self.servers.iter_mut().for_each(|server| server.state.promotion = Some(1));
+        for server in &mut self.servers {
+            server.state.promotion = Some(1);
+        }
         let leader = self.elect();
         self.advance_ttl_tenths(3, 6);
+
+        // Either our record of the promotion disappears, or the server's report of it.
         for server in &mut self.servers {
             if history == History::Upgraded {
                 server.state.state.promoted = None;
@@ -87,6 +98,7 @@ impl World {
             }
         }
         self.advance_ttl_tenths(10, 11);
+
         if self.candidates[leader].published.is_none() || elected(self) > 1 {
             self.fail(&format!("candidate {leader} lost its leadership while nothing was wrong"));
         }
@@ -96,45 +108,72 @@ impl World {
     fn lose_data(&mut self, history: History) {
         let mut leader = self.elect();
         self.advance_ttl_tenths(0, 4);
-        for server in &mut self.servers {
-            server.snapshot = (server.state.lock.clone(), server.state.state.clone());
-            server.snapshot.1.promoted.take_if(|_| history == History::PromotedUnrecorded);
-        }
+        self.take_snapshots(history);
+
+        // After a handover, the snapshots also have an older token.
         let is_handed_over = self.fault_rng.permille(500);
         if is_handed_over {
             let cooldown = Duration::from_secs(1);
             self.feed(leader, Feed::Request(Request::Resign { reason: StepDown::Resign, cooldown }));
             leader = self.elect();
         }
-        match history {
-            // Wait until every standby has checked the lock since the handover, or since the snapshot's key expired.
-            History::Restored => self.advance_ttl_tenths(if is_handed_over { 7 } else { 10 }, 14),
-            _ => self.advance_ttl_tenths(1, 12),
+
+        if history == History::Restored {
+            self.let_standbys_see_newer_data(leader, is_handed_over);
+        } else {
+            self.advance_ttl_tenths(1, 12);
         }
-        if history == History::Restored && is_handed_over {
-            // Pause the standbys until the key that they saw has expired, so that only the token reveals the rollback.
-            for slot in (0..self.candidates.len()).filter(|slot| *slot != leader) {
-                self.pause(slot, micros(self.profile.longest()));
-            }
-            self.advance_ttl_tenths(8, 9);
-        }
+
         self.pause(leader, 2 * self.quiet_bound());
-        let servers = 0..quorum(self.servers.len());
-        for server in &mut self.servers[servers.clone()] {
+        let rolled_back = quorum(self.servers.len());
+        for server in &mut self.servers[..rolled_back] {
             server.forget(server.snapshot.clone());
             server.state.is_replica = history != History::Restored;
         }
+
+        // New processes have seen no token, and rely on the scripts alone.
         if history != History::Restored {
-            // New processes have seen no token, and rely on the scripts alone.
-            for slot in (0..self.candidates.len()).filter(|slot| *slot != leader) {
+            for slot in self.standbys_of(leader) {
                 self.terminate(slot);
                 self.start(slot);
             }
         }
+
+        // The standbys campaign on the writable Redis replicas before these are promoted.
         if history == History::Writable {
             self.advance_ttl_tenths(5, 10);
         }
-        servers.for_each(|server| self.promote(server));
+        for server in 0..rolled_back {
+            self.promote(server);
+        }
+
+        // The world's own checks fail if this election comes too early, or repeats a token.
         self.elect();
+    }
+
+    /// Saves the data to which the servers are rolled back.
+    fn take_snapshots(&mut self, history: History) {
+        for server in &mut self.servers {
+            let mut state = server.state.state.clone();
+            if history == History::PromotedUnrecorded {
+                state.promoted = None;
+            }
+            server.snapshot = (server.state.lock.clone(), state);
+        }
+    }
+
+    /// Waits until every standby has checked the lock since the handover, or since the snapshot's key expired.
+    fn let_standbys_see_newer_data(&mut self, leader: usize, is_handed_over: bool) {
+        if !is_handed_over {
+            self.advance_ttl_tenths(10, 14);
+            return;
+        }
+        self.advance_ttl_tenths(7, 14);
+
+        // Pause the standbys until the key that they saw has expired, so that only the token reveals the rollback.
+        for slot in self.standbys_of(leader) {
+            self.pause(slot, micros(self.profile.longest()));
+        }
+        self.advance_ttl_tenths(8, 9);
     }
 }
