@@ -19,6 +19,8 @@
 //!   returns runs once on each replica. Long-running work needs its own loop, as in the example.
 //! * **The first election on a new lock takes** slightly more than one TTL (8.8 s with the default of 8 s), because the
 //!   nodes start in quarantine. [`Elector::status`] explains what a replica is waiting for.
+//! * **A leader whose runtime is blocked keeps leading**, because the lock is extended on another thread. Give the
+//!   program a liveness probe or a watchdog.
 //! * **All replicas need the same nodes and the same timing.**
 //! * **A process may run thousands of elections.** Elections on the same nodes share one thread and two connections per
 //!   node, one of them for Pub/Sub.

@@ -21,6 +21,9 @@
 //! offline for one expiry), and clock rates differ by less than the drift factor. There is no fencing token, and no
 //! protection against nodes that restart empty. [Elections](crate::election) provide both, using a second key.
 //!
+//! A [`LockHolder`] does not restore its key on a node that has restarted empty, so a rolling restart of such nodes ends
+//! the lock. The lock is not fair: waiters do not queue, and a program that locks again at once can starve the others.
+//!
 //! Validity is measured on the boot clock, so a lock that expires while the host is suspended is seen as expired.
 //!
 //! # Porting Go code
@@ -42,13 +45,14 @@
 //!
 //! * Dropping a future is safe: the background thread deletes the keys that it had set, in order and on the same
 //!   connection.
-//! * An operation returns as soon as a quorum agrees, even without [`Options::fail_fast`], so a hung node does not
-//!   delay it.
+//! * An operation returns as soon as a quorum grants it, even without [`Options::fail_fast`], so a hung node does not
+//!   delay it. Without that option, a try on a taken lock does wait for a hung node, as does its cleanup.
 //! * Every operation has a timeout: [`Options::timeout_factor`] for a try and its cleanup, and the node timeout
 //!   otherwise.
 //! * [`MutexError`] distinguishes *taken*, *expired* and node failures, and names the nodes.
 //! * Two addresses of one server count as one vote.
-//! * `unlock` resets [`Mutex::until`], and operations without a value fail without contacting any node.
+//! * `unlock` resets [`Mutex::until`] even if it fails, and operations without a value fail without contacting any
+//!   node.
 //! * If a node did not answer a cleanup, the next try uses a new value, because the old one may still reach that node.
 //!
 //! # Requirements

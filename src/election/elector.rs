@@ -336,6 +336,9 @@ impl Elector {
     /// Steps down if this replica is the leader, releases the lock, and leaves the election. Returns within the stop
     /// timeout plus two node timeouts plus the time to drop the work. It is safe to call this more than once.
     ///
+    /// The release waits until the work has been dropped. Keep polling the future of [`Elector::lead`], or drop it
+    /// first, because one that is only kept alive delays the shutdown.
+    ///
     /// # Errors
     /// Fails with [`ElectorError::Election`] if the election had already ended unexpectedly.
     pub async fn shutdown(&self) -> Result<(), ElectorError> {

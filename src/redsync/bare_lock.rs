@@ -56,7 +56,7 @@ impl Mutex {
     }
 
     /// Returns the end of the lock's validity on the boot clock: the expiry minus the drift, counted from before the
-    /// last successful lock or extend was sent. Returns `None` before a lock and after an unlock.
+    /// last successful lock or extend was sent. Returns `None` before a lock, and from the start of an unlock.
     #[must_use]
     pub const fn until(&self) -> Option<Moment> {
         self.until
@@ -100,17 +100,18 @@ impl Mutex {
     /// Deletes the key on each node where it has this mutex's value. There are no retries; on a node that fails, the
     /// key stays until it expires.
     ///
+    /// The validity ends at once, even if this fails or is cancelled, because its requests may still arrive. For the
+    /// same reason, do not rely on a later [`Mutex::extend`]; lock again instead.
+    ///
     /// # Errors
     /// Fails with [`MutexError::Expired`], [`MutexError::Taken`], [`MutexError::Nodes`] or [`MutexError::NoQuorum`] if
     /// no quorum had the value. Matching keys are still deleted. Fails with [`MutexError::NotLocked`] if the mutex has
     /// no value.
     pub async fn unlock(&mut self) -> Result<(), MutexError> {
-        let value = self.locked_value()?;
-        let unlocked = self.lock.unlock(value).await;
-        if unlocked.is_ok() {
-            self.until = None;
-        }
-        unlocked
+        // A release that times out or is cancelled can still delete the key.
+        self.until = None;
+
+        self.lock.unlock(self.locked_value()?).await
     }
 
     /// Resets the expiry on each node where the key has this mutex's value. There are no retries.
@@ -141,11 +142,10 @@ impl Mutex {
         self.lock.settle(&request).await
     }
 
-    /// Unlocks in the background, if it is locked.
+    /// Unlocks in the background.
     pub(super) fn abandon(&mut self) {
-        if self.until.take().is_some()
-            && let Some(value) = &self.value
-        {
+        self.until = None;
+        if let Some(value) = &self.value {
             self.lock.send_release(value);
         }
     }

@@ -13,7 +13,7 @@ impl Mutex {
     /// Same as [`Mutex::lock`].
     pub async fn guard(&mut self) -> Result<MutexGuard<'_>, MutexError> {
         self.lock().await?;
-        Ok(MutexGuard { mutex: self })
+        Ok(MutexGuard { mutex: self, is_released: false })
     }
 }
 
@@ -23,6 +23,8 @@ impl Mutex {
 #[must_use = "dropping it unlocks"]
 pub struct MutexGuard<'a> {
     mutex: &'a mut Mutex,
+    /// True once a quorum has confirmed the release. Until then, a drop sends it, or sends it again.
+    is_released: bool,
 }
 
 impl MutexGuard<'_> {
@@ -38,8 +40,10 @@ impl MutexGuard<'_> {
     ///
     /// # Errors
     /// Same as [`Mutex::unlock`].
-    pub async fn unlock(self) -> Result<(), MutexError> {
-        self.mutex.unlock().await
+    pub async fn unlock(mut self) -> Result<(), MutexError> {
+        self.mutex.unlock().await?;
+        self.is_released = true;
+        Ok(())
     }
 }
 
@@ -53,7 +57,9 @@ impl Deref for MutexGuard<'_> {
 
 impl Drop for MutexGuard<'_> {
     fn drop(&mut self) {
-        self.mutex.abandon();
+        if !self.is_released {
+            self.mutex.abandon();
+        }
     }
 }
 

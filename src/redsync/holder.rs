@@ -1,8 +1,9 @@
 //! A lock that is extended in the background until it is released or lost.
 
 use std::fmt;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use thiserror::Error;
@@ -103,7 +104,16 @@ impl LockHolder {
     /// Returns true if the lock is lost. This reads the boot clock, so it is correct even after a suspend.
     #[must_use]
     pub fn is_lost(&self) -> bool {
-        self.until().is_none()
+        self.loss().is_some()
+    }
+
+    /// Returns the reason for the loss, or `None` while the lock is valid.
+    fn loss(&self) -> Option<Loss> {
+        match *self.validity.borrow() {
+            Validity::Until(until) if clock::now() < until => None,
+            Validity::Until(_) => Some(Loss::Deadline),
+            Validity::Lost(loss) => Some(loss),
+        }
     }
 
     /// Returns a future that resolves when the lock is lost, or immediately if it already is. If the holder is released
@@ -121,14 +131,23 @@ impl LockHolder {
 
     /// Runs `work` under the lock, and then releases it. If the lock is lost, `work` is dropped at its next `.await`.
     ///
+    /// `work` is resumed only while the lock is valid. Code between two `.await`s cannot be stopped, so `Ok` does not
+    /// prove that blocking work ended in time.
+    ///
     /// # Errors
     /// Fails with the [`Loss`] that cancelled the work.
     pub async fn run<T>(self, work: impl Future<Output = T>) -> Result<T, Loss> {
+        // After a pause of the process, this task can run before the extender has reported the loss. The clock is
+        // therefore read before each poll of the work.
+        let expired = poll_fn(|_| self.loss().map_or(Poll::Pending, Poll::Ready));
+
         let done = tokio::select! {
             biased;
             loss = self.lost() => Err(loss),
+            loss = expired => Err(loss),
             output = work => Ok(output),
         };
+
         // A failed release does not affect the result; the key expires.
         let _ = self.release().await;
         done
@@ -227,5 +246,35 @@ impl Extender {
         self.until = self.until.max(until);
         self.publisher.send_replace(Validity::Until(self.until));
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs work that yields once, at which point the lock's deadline becomes `until`. The channel stands in for an
+    /// extender that has not run since a pause of the process, which a real one cannot be made to do.
+    async fn resume_with_deadline(until: Moment) -> Result<&'static str, Loss> {
+        let (publisher, validity) = watch::channel(Validity::Until(clock::now() + Duration::from_secs(3600)));
+        let (release_sender, _) = oneshot::channel();
+        let holder = LockHolder { name: "job".into(), value: String::new(), release_sender, validity };
+
+        let work = async {
+            publisher.send_replace(Validity::Until(until));
+            tokio::task::yield_now().await;
+            "written"
+        };
+        holder.run(work).await
+    }
+
+    #[tokio::test]
+    async fn work_does_not_resume_after_the_deadline_even_if_the_loss_is_not_reported_yet() {
+        assert_eq!(resume_with_deadline(clock::now()).await, Err(Loss::Deadline));
+    }
+
+    #[tokio::test]
+    async fn work_resumes_before_the_deadline() {
+        assert_eq!(resume_with_deadline(clock::now() + Duration::from_secs(3600)).await, Ok("written"));
     }
 }

@@ -4,7 +4,9 @@ use std::thread;
 
 use redleader::redsync::{Loss, MutexError, Options, Redsync, SetupError};
 
-use test_support::locker::{PATIENCE, connected, example, ms, poll_once, pttls, summarise, three_nodes, timed, wait};
+use test_support::locker::{
+    PATIENCE, connected, example, ms, poll_once, pttls, requests, summarise, three_nodes, timed, wait,
+};
 use test_support::{
     Data, Direction, Mode, Proxy, Servers, assert_safe, boot_ms, let_time_pass, run, stays_true, wait_until,
 };
@@ -315,6 +317,55 @@ fn a_guard_unlocks_on_every_way_out() {
     drop(wait(mutex.guard()).unwrap());
     wait_until_free(&servers, "job", "dropping the guard deletes the key");
     assert_eq!(mutex.until(), None);
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_mutex_has_no_validity_after_an_unlock_that_timed_out_or_was_cancelled() {
+    let (servers, redsync) = three_nodes();
+
+    for is_cancelled in [false, true] {
+        let mut mutex = redsync.mutex("job").with(Options::new().expiry(ms(60_000)));
+        wait(mutex.lock()).unwrap();
+
+        servers.iter().for_each(|server| server.stop());
+        if is_cancelled {
+            assert!(!poll_once(mutex.unlock(), || {}));
+        } else {
+            assert_eq!(summarise(wait(mutex.unlock()), &redsync), "nodes 0timeout 1timeout 2timeout");
+        }
+
+        // The nodes execute the release when they continue.
+        servers.iter().for_each(|server| server.cont());
+        let mut next = redsync.mutex("job");
+        wait(next.lock()).unwrap();
+        assert_safe!(mutex.valid_for().is_zero(), "two mutexes are valid; cancelled: {is_cancelled}");
+        wait(next.unlock()).unwrap();
+    }
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_guard_repeats_a_failed_release_but_not_a_successful_one() {
+    let servers = Servers::start(1);
+    let redsync = connected(&servers);
+    let mut mutex = redsync.mutex("job").with(Options::new().expiry(ms(60_000)));
+
+    // Requests are executed in order, so the check's reply proves that every release has arrived.
+    let mut releases_after_unlock = |is_key_replaced: bool| {
+        let guard = wait(mutex.guard()).unwrap();
+        if is_key_replaced {
+            servers[0].cli(&["SET", "job", "theirs"]);
+        }
+
+        let monitor = servers[0].monitor();
+        assert_eq!(wait(guard.unlock()).is_err(), is_key_replaced);
+        wait(mutex.valid()).unwrap_err();
+        requests(&monitor, "GET", 1).iter().filter(|line| line.name.starts_with("EVAL")).count()
+    };
+
+    assert_eq!(releases_after_unlock(false), 1);
+    assert_eq!(releases_after_unlock(true), 2);
 }
 
 #[test]
