@@ -2,9 +2,9 @@
 
 from dataclasses import dataclass
 
-from promql import LOCK, REDIS, REPLICA, merged, per_lock, rises
-from records import (ALL, ALL_NODES, BEGAN, ELECTIONS, LATE_EXTENDS, LEADER_READY, LEADERS, LEADING, LED, READY,
-                     SIGNALS, SPARE, STARTED, fresh)
+from promql import LOCK, PER_POD, REDIS, merged, per_lock, rises
+from readiness import UNREADY, app_failures, leader_not_ready
+from records import ALL, ALL_NODES, ELECTIONS, LATE_EXTENDS, LEADERS, LED, SIGNALS, SPARE, STARTED, fresh
 from states import NO_LEADER, NO_REPLICAS, OTHER_ELECTOR, TWO_LEADERS, above_quorum, in_state
 
 
@@ -40,11 +40,10 @@ FULL_NAME = NAME + IN_NAMESPACE
 POD, VALUE = "{{ $labels.pod }}", "{{ $value }}"
 PERCENTAGE, DURATION = "{{ $value | humanizePercentage }}", "{{ $value | humanizeDuration }}"
 
-PER_NODE, PER_POD = "cluster, namespace, node", "cluster, namespace, pod"
+PER_NODE = "cluster, namespace, node"
 HELD_ELSEWHERE = per_lock(in_state(OTHER_ELECTOR, SIGNALS))
 STARTED_PODS = STARTED + '{pod!=""}'
 MISMATCH = "redleader_list_mismatch"
-UNREADY = "redleader_unready"
 STANDBYS = "redleader_is_leader == 0"
 
 
@@ -59,46 +58,8 @@ def proxy_requests(outcomes: str) -> str:
     return per_lock(f"rate({requests}[2m])", "sum")
 
 
-def app_failures(window: str) -> str:
-    """Counts the step-downs that the app caused. Without the proxy, a command that exits may be a periodic job."""
-    failed = ALL.lock("stepdowns_total", 'reason=~"app-unhealthy|hook-failed"')
-    exited = ALL.lock("stepdowns_total", 'reason="child-exited"')
-    handed_over = ALL.lock("automatic_handovers_total", 'cause="app-unready"')
-    either = f"\n  {failed}\n  or {handed_over}\n  or {exited} and ignoring (reason) redleader_proxy_connections\n"
-    # The chart rejects additional labels that a rule groups by, so `by (reason)` could break a user's values.
-    failures = merged("lock", f"sum without (reason, cause) ({either})")
-    return per_lock(f"{rises(failures, window)} and {failures}", "sum")
-
-
 def restarts(window: str, started: str = STARTED) -> str:
     return rises(merged("lock", started), window)
-
-
-def unready_leader_pod() -> str:
-    """Returns the leader's pod if it is neither Ready nor new."""
-    return (f"count by ({LOCK}, pod) ({LEADING})\nand on ({PER_POD}) {READY} == 0\n"
-            f"and on ({PER_POD}) (max_over_time({READY}[15m]) == 1 or {READY} offset 15m)")
-
-
-def lock_without_ready_leader() -> str:
-    """Returns the locks whose leaders are all unready, unless `unready_leader_pod` reports the whole outage."""
-    # The second part bridges a crash loop's back-off, in which no replica campaigns. A wrapper's standby is never
-    # unready, so only its step-downs show that.
-    keeps_failing = f"{per_lock(UNREADY, 'min')} == 1 or {app_failures('5m')} > 0"
-    outage = (f"max_over_time({LEADER_READY}[1m]) == 0\n"
-              f"  or last_over_time({LEADER_READY}[10m]) == 0 and on ({LOCK}) ({keeps_failing})")
-
-    new_pods = f"max_over_time({READY}[15m]) == 0 unless {READY} offset 15m"
-    new_apps = (f"min by ({REPLICA}) (min_over_time({UNREADY}[15m])) == 1\n"
-                f"    unless on ({REPLICA}) {UNREADY} offset 15m")
-    established = f"redleader_is_leader\n  unless on ({PER_POD}) ({new_pods})\n  unless on ({REPLICA}) ({new_apps})"
-    # Replacing the pods during an outage must not resolve its alert.
-    has_fired = 'max_over_time(ALERTS{alertname="RedleaderLeaderNotReady", alertstate="firing"}[5m])'
-
-    began = per_lock(BEGAN, "max")
-    has_not_moved = f"{began} < time() - 900\n  or {began} <= on ({LOCK}) max_over_time({LEADER_READY}[15m])"
-    return (f"{per_lock(outage)}\nand on ({LOCK}) ({established}\n  or {has_fired})\n"
-            f"unless on ({LOCK}) ({unready_leader_pod()}\nand on ({LOCK}) ({has_not_moved}))")
 
 
 def colocated_nodes() -> str:
@@ -292,7 +253,7 @@ ALERTS = (
                 "that does not serve. Pods that have never been ready get 15 minutes, because the app's image may "
                 "still be pulled.",
         name="RedleaderLeaderNotReady",
-        expr=f"{unready_leader_pod()}\nor {lock_without_ready_leader()}",
+        expr=leader_not_ready(),
         wait="2m",
         severity="critical",
         summary=f"The leader of {NAME} is not Ready",

@@ -175,7 +175,8 @@ def history() -> list[Visual]:
     points = {"color": fixed(WARNING), "custom.showPoints": "always", "custom.pointSize": 7}
     return [
         timeline(Panel(9, "Lock holder history", 12, 10, "The first row is the worst state of the lock in each step. "
-                       "The other rows are the replicas that led, each for at least one step."),
+                       "The other rows are the replicas that led, each for at least one step. When a second leader "
+                       "appears, the first one's bar can have a gap of one scrape although it has kept leading."),
                  {"lock": worst_lock_state(ALL), "{{replica}}": leaders()}, [*LOCK_STATES, LEADS, LEADS_UNREADY]),
         lines(Panel(36, "Extend latency history", 12, 10, "The duration of all extends, and the average of failed "
                     "ones. An extend on a Lease may take two request timeouts. The scale is logarithmic."),

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 LOCK = "cluster, namespace, lock"
 # The labels that identify a replica. Other target labels may change, such as a copy of the pod's role label.
 REPLICA = "cluster, namespace, pod, instance"
+# The labels that identify a pod, also in the metrics of kube-state-metrics.
+PER_POD = "cluster, namespace, pod"
 # The labels that identify one scrape target.
 TARGET = "cluster, namespace, job, pod, instance"
 # The Lease backend reports one node, "lease NAMESPACE/NAME". The name of a Redis node has no space.

@@ -2,6 +2,7 @@
 
 vmalert stores results asynchronously, and may write no staleness markers for them. A rule therefore takes the present
 state from raw metrics, and compares recorded series with each other only if all were computed from raw metrics.
+A condition may be recorded only with an explicit 0, as `readiness.part` does.
 """
 
 from dataclasses import dataclass

@@ -3,6 +3,7 @@
 import textwrap
 
 from alerts import ALERTS, Alert
+from readiness import PARTS
 from records import RECORDS, Record
 
 HEADER = """\
@@ -41,4 +42,5 @@ def alert(source: Alert) -> str:
 
 
 def build() -> str:
-    return HEADER + "\n".join([*(rule("record", record) for record in RECORDS), *map(alert, ALERTS)])
+    records = [rule("record", record) for record in (*RECORDS, *PARTS)]
+    return HEADER + "\n".join([*records, *map(alert, ALERTS)])

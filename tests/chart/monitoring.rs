@@ -1,5 +1,8 @@
 //! Consistency checks for the chart redleader-monitoring, including its values against its alert rules.
 
+use serde_json::Value;
+
+use crate::compatibility::{MAIN, render_with};
 use crate::values::Chart;
 
 const CHART: Chart = Chart { directory: "charts/redleader-monitoring", opaque: &["dashboards.labels"] };
@@ -41,8 +44,43 @@ fn the_default_thresholds_match_the_rules() {
     assert_eq!(rules.matches(&format!("> time() - {seconds}")).count(), 2);
 }
 
+/// Alertmanager's default message links to the expression, and chat services limit the length of a message.
 #[test]
-#[ignore = "needs Python: make test"]
+fn every_alert_is_short_enough_to_read_and_to_send() {
+    let file: Value = serde_saphyr::from_str(&CHART.read("files/rules.yaml")).unwrap();
+    let rules = file["groups"][0]["rules"].as_array().unwrap();
+    let alerts: Vec<&Value> = rules.iter().filter(|rule| rule["alert"].is_string()).collect();
+    assert!(!alerts.is_empty());
+
+    for alert in alerts {
+        let limit = if alert["alert"] == "RedleaderLeaderNotReady" { 400 } else { 1400 };
+        let length = alert["expr"].as_str().unwrap().len();
+        assert!(length <= limit, "{} has {length} characters: record a part of it", alert["alert"]);
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn excluding_an_alert_drops_its_parts_and_keeps_the_released_records() {
+    const RELEASED: &str = "namespace_lock:redleader_leader_ready:timestamp";
+
+    for (chart, value) in [(CHART.directory, "rules.exclude"), (MAIN, "monitoring.rules.excludeRules")] {
+        let excluding = |names: &str| {
+            let enabled = if chart == MAIN { "monitoring.rules.enabled" } else { "rules.enabled" };
+            render_with(chart, &[format!("--set={enabled}=true,{value}={{{names}}}")]).unwrap()
+        };
+        assert_eq!(excluding("RedleaderNoLeader").matches(":bool").count(), 8, "four records, each used once");
+
+        let manifest = excluding("RedleaderLeaderNotReady");
+        assert!(!manifest.contains(":bool") && manifest.contains(&format!("record: {RELEASED}")), "{manifest}");
+
+        // Values for 0.9.0 cannot name the parts, which need this record.
+        assert!(!excluding(&format!("RedleaderLeaderNotReady,{RELEASED}")).contains(RELEASED));
+    }
+}
+
+#[test]
+#[ignore = "needs Python: make test-all"]
 fn the_generated_rules_and_dashboards_are_up_to_date() {
     let output = std::process::Command::new("scripts/monitoring/generate.py").arg("--check").output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -1,6 +1,23 @@
 {{/* Alerts and dashboards, for the charts redleader and redleader-monitoring. */}}
 
 {{/*
+Returns the names of the rules to leave out, as a JSON list. The recording rules that end in `:bool` are parts of one
+alert, and are left out with it. (dict "file" RULES_YAML "exclude" NAMES)
+*/}}
+{{- define "redleader.excludedRules" -}}
+  {{- $excluded := .exclude | default list -}}
+  {{- range (fromYaml .file).groups -}}
+    {{- range .rules -}}
+      {{- if has (.alert | default "") $excluded -}}
+        {{- $parts := regexFindAll "\\w+:\\w+:bool" .expr -1 -}}
+        {{- $excluded = concat $excluded $parts -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+  {{- toJson $excluded -}}
+{{- end -}}
+
+{{/*
 Returns a PrometheusRule. Takes the `rules` values of redleader-monitoring, plus context, name, file (the text of
 rules.yaml) and optionally clusterLabel.
 */}}
@@ -12,12 +29,13 @@ rules.yaml) and optionally clusterLabel.
     "RedleaderNodeQuarantined" $thresholds.quarantined
     "RedleaderClockRateSuspicious" $thresholds.clockRate -}}
 
+  {{- $excluded := include "redleader.excludedRules" . | fromJsonArray -}}
   {{- $groups := list -}}
   {{- range (fromYaml .file).groups -}}
     {{- $rules := list -}}
     {{- range .rules -}}
       {{- $name := .alert | default .record -}}
-      {{- if not (has $name ($.exclude | default list)) -}}
+      {{- if not (has $name $excluded) -}}
         {{- $expr := .expr -}}
         {{- with $.clusterLabel -}}
           {{- $expr = $expr | replace "(cluster, " (printf "(%s, " .) | replace "(cluster)" (printf "(%s)" .) -}}

@@ -123,6 +123,50 @@ groups:
           or 0 * group by (cluster, namespace, lock) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
             and redleader_is_leader == 1))
 
+      # 1 if the pod leads, and is neither Ready nor new.
+      - record: namespace_lock_pod:redleader_leader_unready:bool
+        expr: |
+          group by (cluster, namespace, lock, pod) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1)
+          and on (cluster, namespace, pod) namespace_pod:redleader_ready:max == 0
+          and on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 1 or namespace_pod:redleader_ready:max offset 15m))
+          or 0 * group by (cluster, namespace, lock, pod) (last_over_time(redleader_is_leader[10m]))
+
+      # 1 if the lock's leaders have been unready for a minute, or the last one was and the app keeps failing.
+      - record: namespace_lock:redleader_no_ready_leader:bool
+        expr: |
+          group by (cluster, namespace, lock) (max_over_time(namespace_lock:redleader_leader_ready:timestamp[1m]) == 0
+          or last_over_time(namespace_lock:redleader_leader_ready:timestamp[10m]) == 0 and on (cluster, namespace, lock) (min by (cluster, namespace, lock) (redleader_unready) == 1 or sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
+            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_automatic_handovers_total{cause="app-unready"}
+            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
+          )))[5m:15s]) and max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
+            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
+            or redleader_automatic_handovers_total{cause="app-unready"}
+            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
+          ))) > 0))
+          or 0 * group by (cluster, namespace, lock) (last_over_time(redleader_is_leader[10m]))
+
+      # 1 if a replica has been ready, or is 15 minutes old.
+      - record: namespace_lock:redleader_ready_or_old_pods:bool
+        expr: |
+          group by (cluster, namespace, lock) (redleader_is_leader
+          unless on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 0 unless namespace_pod:redleader_ready:max offset 15m)
+          unless on (cluster, namespace, pod, instance) (min by (cluster, namespace, pod, instance) (min_over_time(redleader_unready[15m])) == 1
+            unless on (cluster, namespace, pod, instance) redleader_unready offset 15m))
+          or 0 * group by (cluster, namespace, lock) (last_over_time(redleader_is_leader[10m]))
+
+      # 1 if one unready pod has led during the whole outage.
+      - record: namespace_lock:redleader_same_unready_leader:bool
+        expr: |
+          group by (cluster, namespace, lock) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
+            and redleader_is_leader == 1)
+          and on (cluster, namespace, pod) namespace_pod:redleader_ready:max == 0
+          and on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 1 or namespace_pod:redleader_ready:max offset 15m)
+          and on (cluster, namespace, lock) (max by (cluster, namespace, lock) (instance:redleader_leader_since:timestamp) < time() - 900
+            or max by (cluster, namespace, lock) (instance:redleader_leader_since:timestamp) <= on (cluster, namespace, lock) max_over_time(namespace_lock:redleader_leader_ready:timestamp[15m])))
+          or 0 * group by (cluster, namespace, lock) (last_over_time(redleader_is_leader[10m]))
+
       # A failed scrape of the leader is not an outage, because the other replicas still observe a holder. A lock that
       # never had a leader gets 15 minutes, because its images may still be pulled.
       - alert: RedleaderNoLeader
@@ -399,31 +443,11 @@ groups:
       # not serve. Pods that have never been ready get 15 minutes, because the app's image may still be pulled.
       - alert: RedleaderLeaderNotReady
         expr: |
-          count by (cluster, namespace, lock, pod) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
-            and redleader_is_leader == 1))
-          and on (cluster, namespace, pod) namespace_pod:redleader_ready:max == 0
-          and on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 1 or namespace_pod:redleader_ready:max offset 15m)
-          or group by (cluster, namespace, lock) (max_over_time(namespace_lock:redleader_leader_ready:timestamp[1m]) == 0
-            or last_over_time(namespace_lock:redleader_leader_ready:timestamp[10m]) == 0 and on (cluster, namespace, lock) (min by (cluster, namespace, lock) (redleader_unready) == 1 or sum by (cluster, namespace, lock) (resets((-max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
-            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
-            or redleader_automatic_handovers_total{cause="app-unready"}
-            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
-          )))[5m:15s]) and max by (cluster, namespace, pod, instance, lock) (sum without (reason, cause) (
-            redleader_stepdowns_total{reason=~"app-unhealthy|hook-failed"}
-            or redleader_automatic_handovers_total{cause="app-unready"}
-            or redleader_stepdowns_total{reason="child-exited"} and ignoring (reason) redleader_proxy_connections
-          ))) > 0))
-          and on (cluster, namespace, lock) (redleader_is_leader
-            unless on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 0 unless namespace_pod:redleader_ready:max offset 15m)
-            unless on (cluster, namespace, pod, instance) (min by (cluster, namespace, pod, instance) (min_over_time(redleader_unready[15m])) == 1
-              unless on (cluster, namespace, pod, instance) redleader_unready offset 15m)
+          namespace_lock_pod:redleader_leader_unready:bool == 1
+          or namespace_lock:redleader_no_ready_leader:bool == 1
+          and on (cluster, namespace, lock) (namespace_lock:redleader_ready_or_old_pods:bool == 1
             or max_over_time(ALERTS{alertname="RedleaderLeaderNotReady", alertstate="firing"}[5m]))
-          unless on (cluster, namespace, lock) (count by (cluster, namespace, lock, pod) ((timestamp(redleader_leader_since_timestamp_seconds) > time() - 90
-            and redleader_is_leader == 1))
-          and on (cluster, namespace, pod) namespace_pod:redleader_ready:max == 0
-          and on (cluster, namespace, pod) (max_over_time(namespace_pod:redleader_ready:max[15m]) == 1 or namespace_pod:redleader_ready:max offset 15m)
-          and on (cluster, namespace, lock) (max by (cluster, namespace, lock) (instance:redleader_leader_since:timestamp) < time() - 900
-            or max by (cluster, namespace, lock) (instance:redleader_leader_since:timestamp) <= on (cluster, namespace, lock) max_over_time(namespace_lock:redleader_leader_ready:timestamp[15m])))
+          unless on (cluster, namespace, lock) namespace_lock:redleader_same_unready_leader:bool == 1
         for: 2m
         labels:
           severity: critical
