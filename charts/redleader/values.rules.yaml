@@ -56,6 +56,7 @@ rules:
   - {values: ["monitoring.rules.excludeRules[]"]}
   - {values: [service.type], oneOf: [ClusterIP, NodePort, LoadBalancer]}
   - {values: [nodes.spread], oneOf: [ScheduleAnyway, DoNotSchedule]}
+  - {form: number, from: 1, to: 15, values: [nodes.minDomains]}
   - values: [nodes.command]
     pattern: '[\w/.-]+'
     must: be the name or path of an executable, without arguments

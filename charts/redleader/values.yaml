@@ -272,6 +272,9 @@ nodes:
   # Redis nodes on one Kubernetes node fail together. `ScheduleAnyway` spreads them where possible. `DoNotSchedule` lets
   # their number differ by at most one between Kubernetes nodes, including tainted ones, so with two it allows 2 + 1.
   spread: ScheduleAnyway
+  # With `DoNotSchedule`, the number of Kubernetes nodes to spread over. Set it to 3, so that a Redis pod stays Pending
+  # instead of joining another while the cluster has fewer.
+  minDomains: null
 
 ## App health and leader priority
 

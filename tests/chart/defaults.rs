@@ -178,3 +178,53 @@ fn the_notes_or_the_error_name_the_unknown_port_of_a_probe() {
     let error = render(OWN, &[APP, "rolloutHandover=true,app.readinessProbe.httpGet.port=http"]).unwrap_err();
     assert!(error.contains("unknown port http"), "{error}");
 }
+
+#[test]
+#[ignore = "needs Helm"]
+fn only_the_redis_pods_get_a_minimum_of_kubernetes_nodes() {
+    const STRICT: &str = "nodes.spread=DoNotSchedule";
+    assert!(!render(MAIN, &[APP, STRICT]).unwrap().contains("minDomains"));
+
+    let manifest = render(MAIN, &[APP, STRICT, "nodes.minDomains=3"]).unwrap();
+    assert!(manifest.contains("whenUnsatisfiable: DoNotSchedule minDomains: 3 "), "{manifest}");
+    assert_eq!(manifest.matches("minDomains").count(), 1, "{manifest}");
+
+    for (value, expected) in [
+        ("nodes.spread=ScheduleAnyway", "needs nodes.spread=DoNotSchedule"),
+        ("nodes.topologySpreadConstraints[0].maxSkew=1", "set minDomains in that list"),
+        ("nodes.minDomains=0", "minDomains"),
+    ] {
+        let error = render(MAIN, &[APP, STRICT, "nodes.minDomains=3", value]).unwrap_err();
+        assert!(error.contains(expected), "{value}: {error}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_notes_warn_of_a_role_for_the_default_service_account() {
+    for (values, warns) in [
+        (json!({"serviceAccount": {"create": false}}), true),
+        (json!({"serviceAccount": {"create": false, "name": "own"}}), false),
+        (json!({"serviceAccount": {"create": false}, "rbac": {"create": false}}), false),
+        (json!({"serviceAccount": {"create": false}, "mode": "readiness"}), false),
+        (json!({}), false),
+    ] {
+        assert_eq!(notes(&values).contains("Set serviceAccount.name"), warns, "{values}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn a_null_secret_mounts_no_volume() {
+    for values in [
+        "lease.enabled=true,redis=null",
+        "redis.addresses={a},redis.existingSecret=null",
+        "redis.addresses={rediss://a},redis.tls=null",
+    ] {
+        let manifest = render(MAIN, &[APP, values]).unwrap();
+        assert!(!manifest.contains("secretName") && !manifest.contains("_FILE"), "{values}: {manifest}");
+    }
+
+    let manifest = render(MAIN, &[APP, "redis.addresses={a},redis.existingSecret=own"]).unwrap();
+    assert!(manifest.contains(r#"secretName: "own""#), "{manifest}");
+}

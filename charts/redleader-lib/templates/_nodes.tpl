@@ -63,14 +63,15 @@ entry cannot cost a vote.
   {{- if include "redleader.ownNodes" . -}}
     {{- .Values.nodes.existingSecret | default (printf "%s-nodes" (include "redleader.hostName" .)) -}}
   {{- else -}}
-    {{- .Values.redis.existingSecret -}}
+    {{- /* A missing value would render as "<no value>", which counts as true. */ -}}
+    {{- .Values.redis.existingSecret | default "" -}}
   {{- end -}}
 {{- end -}}
 
 {{/* Returns the name of the Secret with the private CA and client certificate, if the nodes use TLS. */}}
 {{- define "redleader.tlsSecret" -}}
   {{- if contains "rediss://" (include "redleader.urls" . | lower) -}}
-    {{- .Values.redis.tls.existingSecret -}}
+    {{- .Values.redis.tls.existingSecret | default "" -}}
   {{- end -}}
 {{- end -}}
 

@@ -140,7 +140,8 @@ The first leader is elected after slightly more than one TTL.
   {{- if include "redleader.ownNodes" . -}}
 {{ print "The chart runs the Redis nodes itself. "
   "There is no leader after the loss of a Kubernetes node that has a majority of them." }}
-To survive the loss of any, three Redis nodes need three Kubernetes nodes and nodes.spread=DoNotSchedule.
+To survive the loss of any, three Redis nodes need three Kubernetes nodes and
+nodes.spread=DoNotSchedule,nodes.minDomains=3.
 {{ print "With fewer, use redis.addresses, or a Kubernetes Lease with lease.enabled=true: "
   "see docs/guides/helm-chart.md#bundled-redis-nodes." }}
     {{- if and .Values.priorityClassName (not .Values.nodes.priorityClassName) }}
@@ -164,5 +165,14 @@ Install the chart redleader-monitoring once instead.
   {{- if and (or (include "redleader.publishes" .) .Values.lease.enabled) (not .Values.rbac.create) -}}
 {{ print "rbac.create is off: grant the service account " (include "redleader.serviceAccountName" .) " "
   "the RBAC permissions that docs/reference/permissions.md lists." }}
+  {{- end }}
+{{- end -}}
+
+{{/* Warns if the replicas' Role is bound to the service account that all pods have by default. */}}
+{{- define "redleader.defaultAccountNote" -}}
+  {{- $hasRole := and .Values.rbac.create (or (include "redleader.publishes" .) .Values.lease.enabled) -}}
+  {{- if and $hasRole (eq (include "redleader.serviceAccountName" .) "default") -}}
+WARNING: The replicas' Role is bound to the service account default, which other pods of the namespace use too.
+They get its RBAC permissions, such as to patch every pod. Set serviceAccount.name to an account for this release only.
   {{- end }}
 {{- end -}}

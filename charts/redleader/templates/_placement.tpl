@@ -30,7 +30,7 @@ annotations: {{- . | nindent 2 }}
 {{/*
 Spreads pods over Kubernetes nodes and zones where possible, so that they do not fail together. Zones use anti-affinity
 instead of a second spread constraint: the scheduler ignores both constraints on a Kubernetes node that lacks either
-label, and small clusters have no zones. (dict "values" VALUES "selector" LABELS "hosts" POLICY)
+label, and small clusters have no zones. (dict "values" VALUES "selector" LABELS "hosts" POLICY "minDomains" NUMBER)
 */}}
 {{- define "redleader.spread" -}}
   {{- $isDefault := kindIs "invalid" .values.topologySpreadConstraints -}}
@@ -52,6 +52,9 @@ topologySpreadConstraints:
   - maxSkew: 1
     topologyKey: kubernetes.io/hostname
     whenUnsatisfiable: {{ .hosts }}
+    {{- with .minDomains }}
+    minDomains: {{ int64 . }}
+    {{- end }}
     labelSelector: {{- toYaml $selector | nindent 6 }}
   {{- else if .values.topologySpreadConstraints }}
 topologySpreadConstraints:

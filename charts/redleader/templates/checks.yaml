@@ -6,6 +6,14 @@
   {{- fail (printf "admissionPolicy.enabled needs Kubernetes 1.30, and this is %s: leave it out" $version) -}}
 {{- end -}}
 
+{{- if .Values.nodes.minDomains -}}
+  {{- if not (kindIs "invalid" .Values.nodes.topologySpreadConstraints) -}}
+    {{- fail "nodes.minDomains has no effect with nodes.topologySpreadConstraints: set minDomains in that list" -}}
+  {{- else if ne .Values.nodes.spread "DoNotSchedule" -}}
+    {{- fail "nodes.minDomains needs nodes.spread=DoNotSchedule: set that too, or leave it out" -}}
+  {{- end -}}
+{{- end -}}
+
 {{- /* The pod spec fields that the chart sets, each with the value that controls it. */ -}}
 {{- $managedFields := dict
   "serviceAccountName" "serviceAccount.name"

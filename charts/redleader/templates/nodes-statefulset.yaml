@@ -33,7 +33,11 @@ spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 10
       {{- include "redleader.podSettings" (dict "context" . "values" .Values.nodes) | nindent 6 }}
-      {{- $spread := dict "values" .Values.nodes "selector" $selector "hosts" .Values.nodes.spread }}
+      {{- $spread := dict
+        "values" .Values.nodes
+        "selector" $selector
+        "hosts" .Values.nodes.spread
+        "minDomains" .Values.nodes.minDomains }}
       {{- include "redleader.spread" $spread | trim | nindent 6 }}
       containers:
         - name: node

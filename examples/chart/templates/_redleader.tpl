@@ -12,14 +12,22 @@ The library cannot read your templates, so this tells it about your names, your 
   {{- $_ := set $app "ports" (list (dict "name" "http" "port" .Values.service.port "proxy" "http")) -}}
   {{- $_ := set $values "app" $app -}}
 
-  {{- /* With the Service's selector, a leader that gets no traffic hands over. The label lets it read its pod. */ -}}
+  {{- /* The label lets a replica read its pod. */ -}}
   {{- $_ := set $values "publish" (merge (dict "label" true) ($values.publish | default dict)) -}}
-  {{- $labels := include "my-app.selectorLabels" . | fromYaml -}}
-  {{- $selectsRole := eq (required "set redleader.mode to label or readiness" $values.mode) "label" -}}
-  {{- $selector := include "redleader.serviceSelectorEnv" (dict "labels" $labels "selectsRole" $selectsRole) -}}
-  {{- $_ := set $values "extraEnv" (concat (fromYamlArray $selector) ($values.extraEnv | default list)) -}}
+  {{- $_ := required "set redleader.mode to label or readiness" $values.mode -}}
 
+  {{- $labels := include "my-app.selectorLabels" . | fromYaml -}}
   {{- $_ := set . "SelectorLabels" $labels -}}
   {{- $_ := set . "Values" $values -}}
+  {{- /* This applies the defaults and normalizes spellings, so read .Values only from here on. */ -}}
+  {{- include "redleader.values" . -}}
+
+  {{- /* With the Service's selector, a leader that gets no traffic hands over. That needs app detection. */ -}}
+  {{- if .Values.appReady.detect -}}
+    {{- $selectsRole := eq .Values.mode "label" -}}
+    {{- $selector := include "redleader.serviceSelectorEnv" (dict "labels" $labels "selectsRole" $selectsRole) -}}
+    {{- $_ := set .Values "extraEnv" (concat (fromYamlArray $selector) (.Values.extraEnv | default list)) -}}
+  {{- end -}}
+
   {{- include "redleader.checks" . -}}
 {{- end -}}
