@@ -18,9 +18,9 @@ GROUP = "billing"
 CONSUMER = "leader"
 
 
-def work(message_id: str, fields: dict[str, str]) -> None:
+def work(message_id: str, fields: dict[str, str], token: int) -> None:
     """Replace this with your work, for at most leader.UNIT_SECONDS. After a crash, it gets the last message again."""
-    logging.info("begin message %s with %s", message_id, fields)
+    logging.info("begin message %s with %s under token %d", message_id, fields, token)
     time.sleep(0.3)
     logging.info("end message %s", message_id)
 
@@ -55,17 +55,23 @@ def handle_next(queue: redis.Redis) -> None:
         return
 
     # An event promises nothing, and a hung sidecar sends none, so ask before each message.
-    if leader.token() is None:
+    token = leader.token()
+    if token is None:
         time.sleep(0.1)
         return
 
     [(message_id, fields)] = pending
-    work(message_id, fields)
+    if fields:
+        work(message_id, fields, token)
+    else:
+        logging.warning("message %s was trimmed or deleted before it was handled", message_id)
     queue.xack(STREAM, GROUP, message_id)
 
 
 def connect() -> redis.Redis:
-    queue = redis.Redis.from_url(os.environ["QUEUE_URL"], decode_responses=True, socket_timeout=5)
+    # Bytes that are not UTF-8 reach `work` too, where `text.encode(errors="surrogateescape")` restores them.
+    url = os.environ["QUEUE_URL"]
+    queue = redis.Redis.from_url(url, decode_responses=True, encoding_errors="surrogateescape", socket_timeout=5)
     try:
         queue.xgroup_create(STREAM, GROUP, id="0", mkstream=True)
     except redis.ResponseError as error:

@@ -1,5 +1,6 @@
 """Runs units of work on the leader, each in one PostgreSQL transaction behind the SQL fence."""
 
+import faulthandler
 import logging
 import os
 import time
@@ -9,24 +10,41 @@ import psycopg
 
 import leader
 
+# The longest run of a schedule's work. Keep the pod's termination grace period 30 s longer.
+WORK_SECONDS = 600
+# The longest that any other transaction may stay idle or run.
+IDLE_SECONDS = 10 * leader.UNIT_SECONDS
 
-def run(name: str, unit: Callable[[psycopg.Connection], bool]) -> None:
+
+def exit_after(seconds: int) -> None:
+    """Restarts the timer that prints a traceback and exits. It works even if Python is blocked in a library."""
+    faulthandler.dump_traceback_later(seconds, exit=True)
+
+
+def run(name: str, unit: Callable[[psycopg.Connection], bool], limit: int = IDLE_SECONDS) -> None:
     """Calls `unit` until SIGTERM, and pauses whenever it returns False because nothing is due.
 
+    The process exits if a call takes longer than `limit` seconds.
     The fence stores the token under `name`, so no app with another lock may use the same one.
     """
     leader.set_up()
+    exit_after(limit)
     with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as db:
         # A successor waits for the open transaction of a former leader, whose host may be lost.
-        db.execute(f"SET idle_in_transaction_session_timeout = '{10 * leader.UNIT_SECONDS}s'")
+        db.execute(f"SET idle_in_transaction_session_timeout = '{IDLE_SECONDS}s'")
 
         while not leader.is_stopping:
+            # The fence waits for a former leader's unit, which may run for the limit and then idle as long.
+            exit_after(2 * limit)
+
             has_worked = False
             if (token := leader.token()) is not None:
                 try:
                     with db.transaction():
                         db.execute("SELECT redleader_fence(%s, %s)", (name, token))
-                        has_worked = unit(db)
+                        if not leader.is_stopping:
+                            exit_after(limit)
+                            has_worked = unit(db)
                 except psycopg.Error as error:
                     if error.sqlstate != "RL001":
                         raise

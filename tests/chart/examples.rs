@@ -1,6 +1,7 @@
 //! Renders the values that the documentation recommends. These tests need Helm, but no cluster.
 
 use std::fs;
+use std::process::Command;
 
 use crate::compatibility::{MAIN, render, render_with};
 use test_support::TempDir;
@@ -80,4 +81,39 @@ fn gitea_and_its_commands_read_the_same_configuration() {
 fn the_ssh_port_of_gitea_is_proxied_as_tcp() {
     let manifest = render_example("examples/apps/README.md", "ssh", "app.image=gitea,app.port=3000,proxy.enabled=true");
     assert_contains(&manifest, "http:9080=3000,tcp:9081=2222");
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_example_chart_derives_the_selector_from_the_normalized_values() {
+    const SELECTOR: &str = "REDLEADER_KUBE_SERVICE_SELECTOR";
+    let chart = TempDir::new();
+    let mut copy = Command::new("sh");
+    copy.args([
+        "-c",
+        r#"cp -r examples/chart/. "$0" && mkdir -p "$0/charts" && cp -r charts/redleader-lib "$0/charts""#,
+    ]);
+    assert!(copy.arg(chart.path()).status().unwrap().success());
+    let render = |value: &str| render(chart.path().to_str().unwrap(), &[&format!("redleader.{value}")]).unwrap();
+
+    for (value, selects_role) in [("mode=label", true), ("mode=Label", true), ("mode=Readiness", false)] {
+        let manifest = render(value);
+        assert_contains(&manifest, SELECTOR);
+        assert_eq!(manifest.contains(",redleader.dev/role=leader"), selects_role, "{value}");
+    }
+
+    for value in ["appReady.detect=false", "appReady.detect=off"] {
+        assert!(!render(value).contains(SELECTOR), "{value}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_termination_grace_period_of_the_worker_covers_its_work() {
+    let program = fs::read_to_string("examples/singleton/fenced.py").unwrap();
+    let work: u32 = program.lines().find_map(|line| line.strip_prefix("WORK_SECONDS = ")).unwrap().parse().unwrap();
+
+    let flags = ["--values=examples/singleton/values.yaml", "--set=app.image=worker"].map(str::to_owned);
+    let manifest = render_with(MAIN, &flags).unwrap();
+    assert_contains(&manifest, &format!("terminationGracePeriodSeconds: {} ", work + 30));
 }

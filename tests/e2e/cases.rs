@@ -44,6 +44,7 @@ mod tutorial;
 mod unreachable;
 mod upgrades;
 mod value_rules;
+mod worker;
 mod wrapped_probes;
 mod zones;
 
@@ -59,6 +60,7 @@ pub fn all() -> Vec<Case> {
         operations::CASES,
         inject::CASES,
         recipes::CASES,
+        worker::CASES,
         proxy::CASES,
         rbac::CASES,
         outages::CASES,

@@ -22,6 +22,12 @@ pub struct Postgres {
 impl Postgres {
     /// Makes a cluster, starts its server, and waits until it answers.
     pub fn start() -> Self {
+        Self::listening_on("")
+    }
+
+    /// Like [`Self::start`], but also trusts every client on port 5432 of this address, which must belong to a network
+    /// namespace of the test.
+    pub fn listening_on(address: &str) -> Self {
         let directory = TempDir::new();
         let home = directory.join("home");
         std::fs::create_dir(&home).unwrap();
@@ -34,8 +40,11 @@ impl Postgres {
         initdb.args(["--username", "postgres", "--auth", "trust", "--no-sync", "--pgdata"]).arg(home.join("data"));
         let output = run("initdb", initdb, TIMEOUT);
         assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
+        std::fs::write(home.join("data/pg_hba.conf"), "local all all trust\nhost all all all trust\n").unwrap();
+
         let mut server = unprivileged("postgres");
-        server.args(["-c", "listen_addresses=", "-c", "fsync=off", "-k"]).arg(&home).arg("-D").arg(home.join("data"));
+        server.arg(format!("--listen_addresses={address}"));
+        server.args(["-c", "fsync=off", "-k"]).arg(&home).arg("-D").arg(home.join("data"));
         // Clients report their own errors, and the load tests cause thousands.
         server.args(["-c", "log_min_messages=log"]);
         let postgres = Self { directory, process: Process::start("postgres", server) };

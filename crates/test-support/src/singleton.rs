@@ -9,7 +9,7 @@ use rustix::process::Signal;
 
 use crate::wait::wall_micros;
 use crate::{
-    LONG, Port, Process, Repeated, Replica, ReplicaOptions, Servers, assert_safe, cache, eventually, figure,
+    LONG, Port, Postgres, Process, Repeated, Replica, ReplicaOptions, Servers, assert_safe, cache, eventually, figure,
     let_time_pass, repository, wait_until,
 };
 
@@ -38,6 +38,29 @@ pub fn python() -> Command {
     command
 }
 
+/// Starts a database with the fence and the tables of the examples.
+pub fn database() -> Postgres {
+    let postgres = Postgres::start();
+    install_schema(&postgres);
+    postgres
+}
+
+/// Creates the fence and the tables of the examples.
+pub fn install_schema(postgres: &Postgres) {
+    postgres.query(include_str!("../../../deploy/fencing/postgresql.sql"));
+    postgres.query(include_str!("../../../examples/singleton/schema.sql"));
+}
+
+/// Asserts that a schedule with a slot every `seconds` has committed no slot twice, and has skipped none.
+#[track_caller]
+pub fn assert_each_slot_once(postgres: &Postgres, seconds: u32) {
+    let repeated = postgres.query("SELECT count(*) - count(DISTINCT slot) FROM reports");
+    assert_safe!(repeated == "0", "{repeated} slots were committed twice");
+
+    let due = format!("extract(epoch FROM max(slot) - min(slot)) / {seconds} + 1");
+    assert_eq!(postgres.query(&format!("SELECT count(*) = {due} FROM reports")), "t", "a slot is missing");
+}
+
 /// One run of a slot, step or message. The times are seconds on the wall clock.
 #[derive(Clone, Copy, Debug)]
 pub struct Unit {
@@ -61,9 +84,12 @@ pub struct Trial {
     /// The units of the apps that have exited.
     earlier: Vec<Unit>,
     killed_apps: usize,
+    /// The duration of a unit, if it is longer than a failover.
+    long_unit: Option<Duration>,
 }
 
-fn start_app(mut command: Command, sidecar: &Replica) -> Process {
+/// Starts a program next to a sidecar.
+pub fn start_app(mut command: Command, sidecar: &Replica) -> Process {
     command.env("REDLEADER_URL", format!("http://{}", sidecar.address()));
     Process::start(&format!("the app of {}", sidecar.identity()), command)
 }
@@ -81,7 +107,13 @@ impl Trial {
             let sidecar = options.clone().start();
             Pod { app: start_app(program(), &sidecar), sidecar, options }
         });
-        Self { pods, program, earlier: Vec::new(), killed_apps: 0 }
+        Self { pods, program, earlier: Vec::new(), killed_apps: 0, long_unit: None }
+    }
+
+    /// Prepares for units that outlast a failover, so that the beginning of one proves that a leader works.
+    #[must_use]
+    pub fn with_long_units(self, unit: Duration) -> Self {
+        Self { long_unit: Some(unit), ..self }
     }
 
     /// Parses the lines `TIME begin KIND NUMBER` and `TIME end …` of a pod's present app.
@@ -109,12 +141,15 @@ impl Trial {
 
     /// Waits until a leader's app has begun this many more units, and returns its pod.
     fn wait_for_units(&self, count: usize) -> usize {
+        let count = if self.long_unit.is_some() { 1 } else { count };
+        let deadline = 2 * LONG + self.long_unit.unwrap_or_default();
+
         let before = [0, 1].map(|pod| self.units_of(pod).len());
         let works = |pod: &usize| {
             let sidecar = &self.pods[*pod].sidecar;
             self.units_of(*pod).len() >= before[*pod] + count && !sidecar.is_stopped() && sidecar.leads()
         };
-        eventually("a leader works", 2 * LONG, || (0..2).find(works))
+        eventually("a leader works", deadline, || (0..2).find(works))
     }
 
     /// Injects a fault into the leader in the middle of a unit, and heals it once a leader works again.

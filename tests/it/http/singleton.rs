@@ -1,10 +1,12 @@
 //! The programs of docs/guides/singleton-work.md, their obvious but wrong versions, and the README's check.
 
+mod adapted;
+
 use std::time::Duration;
 
-use test_support::singleton::{Fault, Queue, Trial, python};
+use test_support::singleton::{Fault, Queue, Trial, assert_each_slot_once, database, python};
 use test_support::wait::wall_micros;
-use test_support::{LONG, Port, Postgres, ReplicaOptions, Servers, figure, run, scale, wait_until};
+use test_support::{LONG, Port, ReplicaOptions, Servers, figure, run, scale, wait_until};
 
 /// Returns the shortest TTL that the guide allows in CI, and the default in the soak.
 fn ttl() -> Duration {
@@ -20,6 +22,14 @@ fn start(words: &'static str, env: (&'static str, String), nodes: &Servers, ttl:
     })
 }
 
+fn stall_majority(trial: &Trial, nodes: &Servers, ttl: Duration) {
+    trial.stall_backend(ttl, |is_stalled| {
+        for node in [&nodes[0], &nodes[1]] {
+            if is_stalled { node.stop() } else { node.cont() }
+        }
+    });
+}
+
 fn through_every_fault(words: &'static str, env: (&'static str, String), ttl: Duration, check: impl FnOnce(&Trial)) {
     let nodes = Servers::start(3);
     let mut trial = start(words, env, &nodes, ttl);
@@ -27,37 +37,25 @@ fn through_every_fault(words: &'static str, env: (&'static str, String), ttl: Du
         for fault in Fault::ALL {
             trial.inject(fault);
         }
-        trial.stall_backend(ttl, |is_stalled| {
-            for node in [&nodes[0], &nodes[1]] {
-                if is_stalled { node.stop() } else { node.cont() }
-            }
-        });
+        stall_majority(&trial, &nodes, ttl);
     }
 
     trial.assert_correct(&format!("{words} with a TTL of {ttl:?}"));
     check(&trial);
 }
 
-fn database() -> Postgres {
-    let postgres = Postgres::start();
-    postgres.query(include_str!("../../../deploy/fencing/postgresql.sql"));
-    postgres.query(include_str!("../../../examples/singleton/schema.sql"));
-    postgres
-}
-
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries: make test"]
+#[ignore = "needs PostgreSQL and Python's libraries: make test-all"]
 fn the_schedule_commits_each_slot_once_and_catches_up() {
     let postgres = database();
     through_every_fault("examples/singleton/schedule.py", ("DATABASE_URL", postgres.connection()), ttl(), |trial| {
         wait_until("it has caught up", 2 * LONG, || trial.finished().contains(&(wall_micros() / 1_000_000 - 1)));
-        let query = "SELECT count(*) = count(DISTINCT slot), count(*) = extract(epoch FROM max(slot) - min(slot)) + 1";
-        assert_eq!(postgres.query(&format!("{query} FROM reports")), "t|t");
+        assert_each_slot_once(&postgres, 1);
     });
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries: make test"]
+#[ignore = "needs PostgreSQL and Python's libraries: make test-all"]
 fn the_long_job_commits_each_step_once() {
     let postgres = database();
     postgres.query("INSERT INTO jobs (steps) VALUES (100000)");
@@ -75,7 +73,7 @@ fn consume(ttl: Duration) {
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test"]
+#[ignore = "needs Python's libraries: make test-all"]
 fn the_consumer_handles_each_message() {
     consume(ttl());
 }
@@ -98,25 +96,25 @@ fn assert_flawed(words: &'static str, kind: &str, flaws: fn(&Trial) -> usize) {
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test"]
+#[ignore = "needs Python's libraries: make test-all"]
 fn a_scheduler_that_checks_at_each_tick_loses_slots() {
     assert_flawed("tests/programs/singleton/obvious.py schedule", "lost", |trial| trial.lost().len());
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test"]
+#[ignore = "needs Python's libraries: make test-all"]
 fn a_long_job_that_checks_once_overlaps() {
     assert_flawed("tests/programs/singleton/obvious.py long_job", "overlapping", |trial| trial.overlapping().len());
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test"]
+#[ignore = "needs Python's libraries: make test-all"]
 fn a_consumer_that_trusts_the_stream_overlaps() {
     assert_flawed("tests/programs/singleton/obvious.py consumer", "overlapping", |trial| trial.overlapping().len());
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test"]
+#[ignore = "needs Python's libraries: make test-all"]
 fn the_check_in_the_readme_ignores_a_proxy_and_survives_a_missing_sidecar() {
     let code =
         include_str!("../../../README.md").split("```").find_map(|block| block.strip_prefix("python\n")).unwrap();

@@ -38,7 +38,7 @@ def trust_the_stream() -> None:
     while awake.wait():
         reply: Any = queue.xreadgroup(consumer.GROUP, consumer.CONSUMER, {consumer.STREAM: ">"}, count=1, block=1000)
         for _, [(message_id, fields)] in reply:
-            consumer.work(message_id, fields)
+            consumer.work(message_id, fields, token=0)
             queue.xack(consumer.STREAM, consumer.GROUP, message_id)
 
 
