@@ -81,7 +81,7 @@ pub use network::Network;
 pub use nginx::Nginx;
 pub use overlap_meter::{OverlapMeter, Sample, count_proofs};
 pub use peer::Peer;
-pub use ports::Port;
+pub use ports::{DemoPorts, Port};
 pub use postgres::Postgres;
 pub use process::{Line, Output, Process, run};
 pub use prometheus::{Prometheus, Series, promtool};

@@ -4,9 +4,11 @@ use std::net::TcpListener;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use super::process::without_forks;
 use super::rng::Rng;
+use super::wait::eventually;
 
 /// A range below the kernel's ephemeral ports. A client that connects to a closed ephemeral port can be assigned that
 /// same port, and connect to itself.
@@ -33,8 +35,7 @@ impl Port {
                 generator.get_or_insert_with(seed).between(RANGE.0, RANGE.1)
             };
             let number = u16::try_from(draw).expect("the range ends below 65,536");
-            let name = SocketAddr::from_abstract_name(format!("redleader-test-port-{number}")).expect("a short name");
-            let Ok(claim) = UnixListener::bind_addr(&name) else { continue };
+            let Some(claim) = try_claim(&format!("port-{number}")) else { continue };
             if without_forks(|| TcpListener::bind(("127.0.0.1", number)).is_ok()) {
                 return Self { number, _claim: claim };
             }
@@ -51,4 +52,27 @@ impl Port {
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.number)
     }
+}
+
+/// The whole range from which `redleader demo` takes its ports, claimed until drop.
+///
+/// A demo knows nothing of the tests' claims, and its ports are free until its processes bind them. Two demos at once
+/// can therefore choose the same port.
+#[derive(Debug)]
+pub struct DemoPorts {
+    _claim: UnixListener,
+}
+
+impl DemoPorts {
+    /// Waits until no other test runs a demo.
+    pub fn claim() -> Self {
+        let claim = eventually("the other demos have ended", Duration::from_mins(5), || try_claim("demo-ports"));
+        Self { _claim: claim }
+    }
+}
+
+/// Returns `None` if another test has claimed this resource.
+fn try_claim(resource: &str) -> Option<UnixListener> {
+    let name = SocketAddr::from_abstract_name(format!("redleader-test-{resource}")).expect("a short name");
+    UnixListener::bind_addr(&name).ok()
 }

@@ -8,13 +8,16 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use test_support::{Process, SOON, Servers, TempDir, assert_safe, binary, eventually, figure, run, wait_until};
+use test_support::{
+    DemoPorts, Process, SOON, Servers, TempDir, assert_safe, binary, eventually, figure, run, wait_until,
+};
 
 const LIMIT: Duration = Duration::from_secs(120);
 
 #[test]
 #[ignore = "needs redis-server"]
 fn the_demo_shows_an_election_and_leaves_nothing_behind() {
+    let _ports = DemoPorts::claim();
     let output = run("demo", demo(&[]), LIMIT);
     let text = words(&output.stdout);
     assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
@@ -70,6 +73,7 @@ fn the_demo_requires_nothing_and_answers_in_json() {
 #[test]
 #[ignore = "needs redis-server"]
 fn the_demo_leaves_no_key_on_given_nodes_and_shows_no_secret() {
+    let _ports = DemoPorts::claim();
     let servers = Servers::start(3);
     for server in servers.iter() {
         assert_eq!(server.cli(&["CONFIG", "SET", "requirepass", "S3cr3t-demo"]).text(), "OK");
@@ -128,6 +132,7 @@ fn without_a_server_program_the_demo_says_how_to_install_one() {
 #[test]
 #[ignore = "needs redis-server"]
 fn the_demo_starts_again_if_a_port_was_taken_but_not_for_ever() {
+    let _ports = DemoPorts::claim();
     let other = Servers::start(1);
     let directory = TempDir::new();
     // The demo checks each port first, so this moves its server to a taken one whenever $IS_TAKEN succeeds.
@@ -156,6 +161,7 @@ fn the_demo_starts_again_if_a_port_was_taken_but_not_for_ever() {
 #[test]
 #[ignore = "needs redis-server"]
 fn the_demo_leaves_nothing_behind_after_any_signal() {
+    let _ports = DemoPorts::claim();
     // Ctrl-C, a termination request, a closed terminal, a panic, and a signal that cannot be handled.
     for (signal, code) in
         [(Signal::INT, 1), (Signal::TERM, 1), (Signal::HUP, 1), (Signal::ABORT, 134), (Signal::KILL, 137)]
