@@ -2,16 +2,16 @@
 SCALE ?= ci
 export SCALE
 
-.PHONY: help demo check charts test-redis test e2e dashboards release arm64 bench profile soak sim sim-handovers mutants planted-bugs sim-mutants model faults fuzz
+.PHONY: help demo check charts test test-redis test-all e2e dashboards release arm64 bench profile soak sim sim-handovers mutants planted-bugs sim-mutants model faults fuzz
 
 help:
 	@echo "make demo      Show an election, a handover and failovers with three local Redis nodes"
 	@echo "make check     Run formatting checks, lints, unit tests and documentation tests (about a minute)"
-	@echo "make test-redis  Run the integration tests that need only redis-server; needs no root"
-	@echo "make test      Run the tests that need no cluster; as root, install their prerequisites first"
+	@echo "make test      Run the everyday tests, which need only Rust and Redis; as root, install Redis first"
+	@echo "make test-all  Run all tests that need no cluster; as root, install their prerequisites first"
 	@echo "make e2e       Test the image and charts on a local Kubernetes cluster (as root); CASES=chart- selects cases"
 	@echo "make dashboards  Check the dashboards and alerts in Chromium on real replicas, and redraw docs/pictures"
-	@echo "make soak      Run make test for hours, with every release and the tests that CI leaves out"
+	@echo "make soak      Run make test-all for hours, with every release and the tests that CI leaves out"
 	@echo "               SOAK=short keeps CI's rounds and durations"
 	@echo "make charts    Generate the alert rules and dashboards from scripts/monitoring, and repack the charts"
 	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/; REGISTRY=ghcr.io/owner names the image"
@@ -38,11 +38,14 @@ charts:
 	@scripts/monitoring/generate.py
 	@scripts/pack-charts
 
-test-redis:
-	@scripts/test redis
-
 test:
 	@scripts/test test
+
+# An alias.
+test-redis: test
+
+test-all:
+	@scripts/test all
 
 # CASES (or ROWS) holds substrings of case names. `cargo test --test e2e -- --list` lists the names.
 e2e:
@@ -65,7 +68,7 @@ profile:
 	@scripts/count-instructions --profile
 
 soak:
-	@$(MAKE) test mutants model SCALE=soak
+	@$(MAKE) test-all mutants model SCALE=soak
 
 # SECONDS, SEED, SEEDS, FIRST and LINES are read from the environment. Each test runs for SECONDS, so all start at once.
 sim:

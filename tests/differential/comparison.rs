@@ -15,37 +15,37 @@ use crate::servers::{Kind, Server};
 const MAX_DIFFERENCES: usize = 10;
 
 #[test]
-#[ignore = "needs nginx: make test"]
+#[ignore = "needs nginx: make test-all"]
 fn exchanges_with_nginx_are_unchanged() {
     compare(Kind::Nginx);
 }
 
 #[test]
-#[ignore = "needs Node.js: make test"]
+#[ignore = "needs Node.js: make test-all"]
 fn exchanges_with_node_js_are_unchanged() {
     compare(Kind::Node);
 }
 
 #[test]
-#[ignore = "needs Go: make test"]
+#[ignore = "needs Go: make test-all"]
 fn exchanges_with_go_are_unchanged() {
     compare(Kind::Go);
 }
 
 #[test]
-#[ignore = "needs Tornado: make test"]
+#[ignore = "needs Tornado: make test-all"]
 fn exchanges_with_tornado_are_unchanged() {
     compare(Kind::Tornado);
 }
 
 #[test]
-#[ignore = "needs gunicorn: make test"]
+#[ignore = "needs gunicorn: make test-all"]
 fn exchanges_with_gunicorn_are_unchanged() {
     compare(Kind::Gunicorn);
 }
 
 #[test]
-#[ignore = "needs uWSGI: make test"]
+#[ignore = "needs uWSGI: make test-all"]
 fn exchanges_with_uwsgi_are_unchanged() {
     compare(Kind::Uwsgi);
 }

@@ -70,7 +70,8 @@ impl Routes {
 
     /// Runs the newest release as the replica with this name.
     pub fn with_last_release(protocol: &str, app: &str, released: &str) -> Self {
-        let binary = PathBuf::from(setting("REDLEADER_LAST_BIN").expect("REDLEADER_LAST_BIN is unset: use make test"));
+        let binary =
+            PathBuf::from(setting("REDLEADER_LAST_BIN").expect("REDLEADER_LAST_BIN is unset: use make test-all"));
         let adapt = |name: &str, options: ReplicaOptions| {
             if name == released { options.binary(binary.clone()) } else { options }
         };

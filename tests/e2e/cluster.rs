@@ -266,7 +266,7 @@ fn images(root: &Path) {
 }
 
 /// Imports an earlier release's image, if this checkout's history contains the release. It uses the binary that `make
-/// test` built, and otherwise runs the full image build, which takes minutes.
+/// test-all` built, and otherwise runs the full image build, which takes minutes.
 fn import(root: &Path, released: Released) {
     if let Some(program) = released.binary() {
         let directory = root.join(released.name);

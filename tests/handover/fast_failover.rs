@@ -24,7 +24,7 @@ fn leader_of(pods: &[Pod; 3]) -> &Pod {
 
 /// The bound is the TTL, and two back-offs of TTL/4 for standbys that split the votes.
 #[test]
-#[ignore = "needs Go: make test"]
+#[ignore = "needs Go: make test-all"]
 fn callers_are_served_within_one_and_a_half_ttls_of_a_frozen_leader() {
     let nodes = start_nodes();
     let pods = start_three(&nodes.urls());

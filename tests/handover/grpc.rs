@@ -19,7 +19,7 @@ use crate::service::Service;
 const GRPC: Template = Template { app: "proxy-app work", protocol: Some("tcp"), ..Template::LONG_TTL };
 
 #[test]
-#[ignore = "needs Go: make test"]
+#[ignore = "needs Go: make test-all"]
 fn no_call_of_a_go_client_fails_repeats_or_overlaps() {
     hand_over_repeatedly("grpc-go", go);
 }
@@ -38,7 +38,7 @@ fn no_call_of_a_node_js_client_fails_repeats_or_overlaps() {
 
 /// The Service lags, so the client reconnects to the former leader, which forwards its calls until it stops.
 #[test]
-#[ignore = "needs Go: make test"]
+#[ignore = "needs Go: make test-all"]
 fn no_call_fails_when_a_standby_that_forwards_it_stops() {
     let (_nodes, pods) = GRPC.pair();
     let [a, b] = &pods;
@@ -56,7 +56,7 @@ fn no_call_fails_when_a_standby_that_forwards_it_stops() {
 
 /// The client sends its calls only after the app's SETTINGS, so the proxy sees none of them.
 #[test]
-#[ignore = "needs Go: make test"]
+#[ignore = "needs Go: make test-all"]
 fn no_call_fails_on_a_connection_that_a_stalled_app_has_not_answered() {
     let (_nodes, pods) = GRPC.pair();
     let leader = &pods[0];

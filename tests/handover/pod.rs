@@ -21,7 +21,7 @@ pub const NODE_JS: &str = "server.mjs";
 
 /// Returns the binary of the newest release.
 pub fn last_release() -> PathBuf {
-    setting("REDLEADER_LAST_BIN").expect("REDLEADER_LAST_BIN is unset: use make test").into()
+    setting("REDLEADER_LAST_BIN").expect("REDLEADER_LAST_BIN is unset: use make test-all").into()
 }
 
 /// The protocol that the app speaks. Only [`NODE_JS`] supports all of them.

@@ -2,7 +2,7 @@
 //! linked only once.
 //!
 //! A plain `cargo test` ignores the tests that need a server, root or another build, and prints the reason. `make
-//! test-redis` adds those that need only redis-server, and `make test` runs all of them.
+//! test` adds most of those that need only redis-server, and `make test-all` runs all of them.
 
 #![allow(
     unreachable_pub,

@@ -92,7 +92,7 @@ fn examples(sources: &Path) -> Vec<(PathBuf, Vec<String>)> {
 }
 
 #[test]
-#[ignore = "needs the Git history: make test"]
+#[ignore = "needs the Git history: make test-all"]
 fn the_examples_of_each_release_compile_as_they_were() {
     // Cargo compiles this build's examples anyway.
     let mut seen: BTreeSet<_> = examples(Path::new(".")).into_iter().map(|(_, code)| code).collect();

@@ -14,7 +14,7 @@ pub fn numeric_setting<T: FromStr>(name: &str) -> Option<T> {
     setting(name).map(|text| text.parse().unwrap_or_else(|_| panic!("{name} must be a number, not {text}")))
 }
 
-/// Prints a figure, and appends it to the file that `REDLEADER_FIGURES` names, which `make test` shows at its end.
+/// Prints a figure, and appends it to the file that `REDLEADER_FIGURES` names, for the summary of `make test-all`.
 pub fn figure(name: &str, text: &str) {
     let line = format!("{name}: {text}");
     println!("{line}");

@@ -10,7 +10,7 @@ pub fn cargo() -> Command {
     let mut command = Command::new("env");
     command.args(set_by_cargo.map(|name| format!("--unset={name}"))).arg(env!("CARGO"));
     command.env_remove("OUT_DIR");
-    // `make test` sets it to time the tests, and build scripts watch it too.
+    // Build scripts watch this too.
     command.env_remove("RUSTC_BOOTSTRAP");
     command
 }

@@ -28,10 +28,10 @@ pub fn binary() -> PathBuf {
     setting("REDLEADER_BIN").map(PathBuf::from).or(built).expect("REDLEADER_BIN is set, or Cargo built the binary")
 }
 
-/// Returns an executable that runs redleader with one mutant of `redleader_core::mutant`. `make test` builds the binary
-/// that `REDLEADER_MUTANT_BIN` names, and puts one executable for each mutant in the same directory.
+/// Returns an executable that runs redleader with one mutant of `redleader_core::mutant`. `make test-all` builds the
+/// binary that `REDLEADER_MUTANT_BIN` names, and puts one executable for each mutant in the same directory.
 pub fn mutant_binary(mutant: &str) -> PathBuf {
-    let built = setting("REDLEADER_MUTANT_BIN").expect("REDLEADER_MUTANT_BIN is unset: use make test");
+    let built = setting("REDLEADER_MUTANT_BIN").expect("REDLEADER_MUTANT_BIN is unset: use make test-all");
     let program = PathBuf::from(built).with_file_name(mutant);
     assert!(program.exists(), "{} is missing: there is no such mutant", program.display());
     program

@@ -157,7 +157,7 @@ fn mutants_that_undo_their_fixes_are_found() {
 }
 
 #[test]
-#[ignore = "takes minutes: make test"]
+#[ignore = "takes minutes: make test-all"]
 fn every_fault_passes_in_every_setup() {
     let totals = Totals::collect(Setup::all().into_iter(), |setup, totals| {
         // Parsing the flags takes longer than a history, and few scenarios need other flags.

@@ -157,19 +157,19 @@ fn loses_no_job(start: Start) {
 }
 
 #[test]
-#[ignore = "needs tini: make test"]
+#[ignore = "needs tini: make test-all"]
 fn tini_loses_no_write() {
     loses_no_write("tini", tini, Start::Directly);
 }
 
 #[test]
-#[ignore = "needs tini: make test"]
+#[ignore = "needs tini: make test-all"]
 fn tini_in_a_script_loses_no_write() {
     loses_no_write("tini", tini, Start::InScript);
 }
 
 #[test]
-#[ignore = "needs dumb-init: make test"]
+#[ignore = "needs dumb-init: make test-all"]
 fn dumb_init_loses_no_write() {
     loses_no_write("dumb-init", dumb_init, Start::Directly);
 }
@@ -181,7 +181,7 @@ fn dumb_init_in_a_script_loses_no_write() {
 }
 
 #[test]
-#[ignore = "needs npm: make test"]
+#[ignore = "needs npm: make test-all"]
 fn npm_loses_no_write() {
     loses_no_write("npm", npm, Start::Directly);
 }
@@ -193,7 +193,7 @@ fn npm_in_a_script_loses_no_write() {
 }
 
 #[test]
-#[ignore = "needs supervisord: make test"]
+#[ignore = "needs supervisord: make test-all"]
 fn supervisord_loses_no_write() {
     loses_no_write("supervisord", supervisord, Start::Directly);
 }

@@ -54,7 +54,7 @@ fn accepts_flags(binary: &Path, command: &str, flags: &[&str]) -> bool {
 }
 
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn every_released_command_flag_and_env_var_still_exists() {
     let both = Binaries::find();
     let last: BTreeMap<String, _> =
@@ -76,7 +76,7 @@ fn every_released_command_flag_and_env_var_still_exists() {
 }
 
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn every_exit_code_means_the_same() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -135,7 +135,7 @@ const SINCE_0_3_0: [&str; 2] = [
 ];
 
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn a_job_with_the_flags_of_0_3_0_ends_the_same() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -154,7 +154,7 @@ fn a_job_with_the_flags_of_0_3_0_ends_the_same() {
 const APP_FLAGS: [&str; 2] = ["--stop-target", "--app-detect"];
 
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn stop_target_and_app_detect_have_the_same_effect() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -181,7 +181,7 @@ fn stop_target_and_app_detect_have_the_same_effect() {
 const LIVENESS_CHECK: &str = "--liveness-check";
 
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn a_failed_liveness_check_has_the_same_effect() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -201,7 +201,7 @@ fn a_failed_liveness_check_has_the_same_effect() {
 const FAILURE_FLAGS: [&str; 2] = ["--readiness-check", "--exit-on-failure"];
 
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn a_readiness_check_and_an_exit_on_failure_have_the_same_effect() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -234,7 +234,7 @@ const LATER_PROXY_FLAGS: [[&str; 2]; 4] = [
 
 /// A replica with the proxy stores its peer address in the lock's value, between its identity and the nonce.
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn each_build_reads_a_holder_with_a_peer_address() {
     let both = Binaries::find();
     let servers = Servers::start(3);
@@ -520,7 +520,7 @@ fn trigger_events(both: &Binaries, servers: &mut [Server], pairs: &[Pair]) {
 }
 
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn endpoints_metrics_and_log_events_stay_compatible() {
     let (both, files, certificates) = (Binaries::find(), TempDir::new(), Certificates::generate());
     let mut servers = nodes(&certificates);
@@ -607,7 +607,7 @@ fn status_types(report: &Json) -> Types {
 /// Each build reads the other's state without warnings: a lock that is held by a killed leader, is released, has lost
 /// its key to eviction, or is in the middle of a leadership.
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn each_build_reads_the_redis_state_of_the_other() {
     let both = Binaries::find();
     let servers = Servers::start(3);

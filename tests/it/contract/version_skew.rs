@@ -224,7 +224,7 @@ fn requests_have_the_released_format() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn replies_and_stored_state_have_the_released_format() {
     for_each_fixture(|fixture| {
         for flavour in Flavour::ALL {
@@ -266,7 +266,7 @@ fn replies_and_stored_state_have_the_released_format() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn a_state_that_a_released_version_left_is_understood() {
     for_each_fixture(|fixture| {
         for flavour in Flavour::ALL {
@@ -325,13 +325,13 @@ pub fn last_release() -> (PathBuf, String) {
         assert_eq!(output.code, 0, "{output:?}");
         output.stdout.trim().to_owned()
     };
-    let path = PathBuf::from(setting("REDLEADER_LAST_BIN").expect("REDLEADER_LAST_BIN is unset: use make test"));
+    let path = PathBuf::from(setting("REDLEADER_LAST_BIN").expect("REDLEADER_LAST_BIN is unset: use make test-all"));
     let text = format!("{} (REDLEADER_LAST_BIN) and {}", version(&path), version(&binary()));
     (path, text)
 }
 
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn a_replica_of_the_last_release_and_one_of_this_build_elect_and_exclude_each_other() {
     let (last, versions) = last_release();
     let servers = Servers::start(3);
@@ -376,7 +376,7 @@ fn a_replica_of_the_last_release_and_one_of_this_build_elect_and_exclude_each_ot
 
 /// Even a release without handover to a named replica treats the lock as held while it is reserved.
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn a_replica_of_the_last_release_leaves_a_lock_to_the_named_one() {
     const HANDOVERS: usize = 20;
     let (last, _) = last_release();

@@ -23,25 +23,25 @@ const LOCK: &str = "my-job";
 const TTL: &str = "4s";
 
 #[test]
-#[ignore = "needs mypy: make test"]
+#[ignore = "needs mypy: make test-all"]
 fn python_works_only_while_it_leads() {
     works_only_while_it_leads(&python(Units::AsDocumented));
 }
 
 #[test]
-#[ignore = "needs mypy: make test"]
+#[ignore = "needs mypy: make test-all"]
 fn python_never_overlaps() {
     overlap::never_overlaps(&python(Units::Longest), &[]);
 }
 
 #[test]
-#[ignore = "needs Go: make test"]
+#[ignore = "needs Go: make test-all"]
 fn go_works_only_while_it_leads() {
     works_only_while_it_leads(&go(Units::AsDocumented));
 }
 
 #[test]
-#[ignore = "needs Go: make test"]
+#[ignore = "needs Go: make test-all"]
 fn go_never_overlaps() {
     overlap::never_overlaps(&go(Units::Longest), &[]);
 }
@@ -59,13 +59,13 @@ fn java_never_overlaps() {
 }
 
 #[test]
-#[ignore = "needs Node.js and TypeScript: make test"]
+#[ignore = "needs Node.js and TypeScript: make test-all"]
 fn node_js_works_only_while_it_leads() {
     works_only_while_it_leads(&node_js(Units::AsDocumented));
 }
 
 #[test]
-#[ignore = "needs Node.js and TypeScript: make test"]
+#[ignore = "needs Node.js and TypeScript: make test-all"]
 fn node_js_never_overlaps() {
     overlap::never_overlaps(&node_js(Units::Longest), &[]);
 }
@@ -83,13 +83,13 @@ fn dotnet_never_overlaps() {
 }
 
 #[test]
-#[ignore = "needs mypy: make test"]
+#[ignore = "needs mypy: make test-all"]
 fn python_reading_the_file_of_a_sidecar_never_overlaps() {
     overlap::never_overlaps(&file_reader(), &[]);
 }
 
 #[test]
-#[ignore = "needs mypy: make test"]
+#[ignore = "needs mypy: make test-all"]
 fn python_reading_the_file_of_a_wrapper_never_overlaps() {
     overlap::never_overlaps(&file_reader(), &["sleep", "600"]);
 }

@@ -56,7 +56,7 @@ impl Fixture {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_1_a_reply_contains_the_full_state() {
     on_every_voter(|b| {
         let answer = b.lock_client.answer(acquire("a:1", T));
@@ -80,7 +80,7 @@ fn rule_1_a_reply_contains_the_full_state() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_2_a_node_that_is_new_or_has_lost_its_data_has_no_vote_for_a_quarantine() {
     on_every_server(|b| {
         // `observe` writes nothing. An acquire writes the marker, is rejected, and reports the remaining time.
@@ -118,7 +118,7 @@ fn rule_2_a_node_that_is_new_or_has_lost_its_data_has_no_vote_for_a_quarantine()
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_2_where_scripts_may_not_call_info_the_connections_own_run_id_is_used() {
     // Only a proxy can allow INFO outside of scripts and deny it inside. A non-empty argument stands in for that case.
     on_every_voter(|b| {
@@ -143,7 +143,7 @@ fn rule_2_where_scripts_may_not_call_info_the_connections_own_run_id_is_used() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_3_a_key_without_expiry_is_reported_and_an_excessive_ttl_is_shortened() {
     on_every_voter(|b| {
         b.server.cli(&["SET", LOCK, "someone"]);
@@ -170,7 +170,7 @@ fn rule_3_a_key_without_expiry_is_reported_and_an_excessive_ttl_is_shortened() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_4_acquire_grants_only_a_free_lock_to_a_larger_token() {
     on_every_voter(|b| {
         assert_eq!(b.lock_client.verdict(acquire("a:1", T)), Verdict::Granted);
@@ -209,7 +209,7 @@ fn rule_4_acquire_grants_only_a_free_lock_to_a_larger_token() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_5_extend_renews_or_refills_only_a_current_leadership() {
     on_every_voter(|b| {
         b.lock_client.answer(acquire("a:1", T));
@@ -241,7 +241,7 @@ fn rule_5_extend_renews_or_refills_only_a_current_leadership() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_6_release_deletes_only_its_own_key_and_uses_up_its_token() {
     on_every_voter(|b| {
         b.lock_client.answer(acquire("a:1", T));
@@ -270,7 +270,7 @@ fn rule_6_release_deletes_only_its_own_key_and_uses_up_its_token() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_6_only_a_release_wakes_subscribers() {
     on_every_voter(|b| {
         wait_until("the client subscribes", SOON, || {
@@ -292,7 +292,7 @@ fn rule_6_only_a_release_wakes_subscribers() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_7_a_lock_check_reports_the_holder_and_the_time_until_the_lock_is_free() {
     on_every_server(|b| {
         assert_eq!(b.lock_client.answer(lock_check()).verdict, Verdict::Free);
@@ -315,7 +315,7 @@ fn rule_7_a_lock_check_reports_the_holder_and_the_time_until_the_lock_is_free() 
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn a_state_that_cannot_be_read_is_an_error_and_never_zero() {
     on_every_voter(|b| {
         for (field, value) in [
@@ -342,7 +342,7 @@ fn a_state_that_cannot_be_read_is_an_error_and_never_zero() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn a_key_with_foreign_data_is_left_alone() {
     on_every_server(|b| {
         b.server.cli(&["SET", STATE, "x"]);
@@ -358,7 +358,7 @@ fn a_key_with_foreign_data_is_left_alone() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn with_full_memory_extends_succeed_and_new_acquires_fail() {
     on_every_voter(|b| {
         b.lock_client.answer(acquire("d:1", T));
@@ -374,7 +374,7 @@ fn with_full_memory_extends_succeed_and_new_acquires_fail() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn errors_inside_scripts_are_read_on_every_version() {
     on_every_voter(|b| {
         b.server.cli(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
@@ -389,7 +389,7 @@ fn errors_inside_scripts_are_read_on_every_version() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn a_user_without_the_channel_takes_and_releases_the_lock() {
     on_every_voter(|b| {
         b.server.cli(&["ACL", "SETUSER", "u", "on", ">p", "~*", "resetchannels", "+@all", "-pubsub", "-publish"]);

@@ -11,7 +11,7 @@ use test_support::{
 const READYZ: &[u8] = b"GET /readyz HTTP/1.1\r\nHost: replica\r\n\r\n";
 
 #[test]
-#[ignore = "needs Redis 6.2: make test"]
+#[ignore = "needs Redis 6.2: make test-all"]
 fn a_stopped_leader_does_not_lead_when_it_continues() {
     for &(flavour, nodes) in sets() {
         with_timers(|timers| stop_and_resume(timers, flavour, nodes));

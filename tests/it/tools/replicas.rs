@@ -186,12 +186,12 @@ fn a_frozen_replica_is_counted_and_no_replica_is_an_empty_list() {
 }
 
 #[test]
-#[ignore = "needs an earlier release: make test"]
+#[ignore = "needs an earlier release: make test-all"]
 fn a_release_without_roll_calls_is_counted_and_does_not_take_the_messages_for_a_release() {
     let servers = Servers::start(3);
     let urls = servers.urls();
     let leader = leader(&urls);
-    let binary = Released::newest_without("roll-call").binary().expect("the release is not built: use make test");
+    let binary = Released::newest_without("roll-call").binary().expect("the release is not built: use make test-all");
     let old = options("old", &urls).binary(binary).start();
     old.wait_for_holder(&leader, SOON);
     wait_for_subscribers(&servers, 2);
@@ -221,7 +221,7 @@ fn the_electors_of_a_rust_program_are_listed_by_concurrent_commands() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test"]
+#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn the_acl_of_earlier_releases_is_enough_and_a_missing_permission_is_named() {
     for flavour in Flavour::ALL {
         let servers = Servers::of(flavour, 1);
