@@ -6,7 +6,7 @@ readonly NOT_EVERYDAY='^wrapper::|failed_acquires::|elections_and_locks_of_a_pro
 # The tests of tests/it that the last run has selected.
 readonly everyday_tests=$PWD/target/everyday-tests
 
-integration() { limited --foreground "$limit" cargo test --quiet --test it -- "$@"; }
+integration() { limited --foreground "$limit" cargo test --test it -- "$@"; }
 
 # Lists the tests of tests/it that need nothing, or only redis-server.
 list_everyday_tests() {

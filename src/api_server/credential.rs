@@ -35,7 +35,7 @@ impl Credential {
     }
 
     fn header(value: &str) -> Option<Self> {
-        let mut header = HeaderValue::try_from(value).ok()?;
+        let mut header = HeaderValue::from_bytes(value.as_bytes()).ok()?;
         header.set_sensitive(true);
         Some(Self { authorization: Some(header), certificate: None })
     }

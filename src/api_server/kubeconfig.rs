@@ -103,7 +103,7 @@ fn open(merged: &Merged, context: &Context, options: &Options, source: &str) -> 
         is_stdin_reserved: options.is_stdin_reserved,
         warnings: &mut warnings,
     };
-    config.auth_info = user.impersonation()?;
+    config.headers = user.impersonation()?;
     let authenticator = if server.is_tls() { user.authenticator(&mut config.auth_info)? } else { user.withhold() };
 
     let origin = Origin {

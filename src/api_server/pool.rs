@@ -77,7 +77,6 @@ fn classify(error: kube::Error) -> SettingError {
     match error {
         kube::Error::RustlsTls(RustlsTlsError::AddRootCertificate(err)) => SettingError::Ca(err),
         kube::Error::RustlsTls(RustlsTlsError::InvalidServerName(_)) => SettingError::ServerName,
-        kube::Error::HttpError(_) => SettingError::ImpersonationHeader,
         _ => SettingError::ClientIdentity,
     }
 }

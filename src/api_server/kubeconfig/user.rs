@@ -2,7 +2,9 @@
 
 use std::io::{self, IsTerminal as _};
 
+use hyper::http::{HeaderName, HeaderValue};
 use kube::config::AuthInfo;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use super::inherited::Inherited;
@@ -25,21 +27,31 @@ pub(super) struct UserLoader<'a> {
 }
 
 impl UserLoader<'_> {
-    /// Returns the impersonation settings, which apply even without TLS.
-    pub(super) fn impersonation(&self) -> Result<AuthInfo, SettingError> {
+    /// Returns the impersonation headers, which apply even without TLS. `kube` would reject names that are not ASCII.
+    pub(super) fn impersonation(&self) -> Result<Vec<(HeaderName, HeaderValue)>, SettingError> {
         let User { as_user, as_uid, as_groups, as_user_extra, .. } = &self.user.value;
-        let has_groups = as_groups.as_ref().is_some_and(|groups| !groups.is_empty());
-        let has_extra = as_user_extra.as_ref().is_some_and(|extra| !extra.is_empty());
-        if !as_user.is_set() && (as_uid.is_set() || has_groups || has_extra) {
+
+        let mut fields: Vec<(String, &str)> = Vec::new();
+        fields.extend(as_user.get().map(|user| ("user".to_owned(), user)));
+        fields.extend(as_uid.get().map(|uid| ("uid".to_owned(), uid)));
+        for group in as_groups.iter().flatten() {
+            fields.push(("group".to_owned(), group));
+        }
+        for (key, values) in as_user_extra.iter().flatten() {
+            // The API server decodes the key, which may have characters that a header's name cannot.
+            let field = format!("extra-{}", utf8_percent_encode(key, NON_ALPHANUMERIC));
+            fields.extend(values.iter().map(|value| (field.clone(), value.as_str())));
+        }
+
+        if !as_user.is_set() && !fields.is_empty() {
             return Err(SettingError::NoImpersonatedUser);
         }
-        Ok(AuthInfo {
-            impersonate: as_user.owned(),
-            impersonate_uid: as_uid.owned(),
-            impersonate_groups: as_groups.clone(),
-            impersonate_user_extra: as_user_extra.clone(),
-            ..AuthInfo::default()
-        })
+
+        let header = |(field, value): (String, &str)| {
+            let name = HeaderName::try_from(format!("impersonate-{field}")).ok()?;
+            Some((name, HeaderValue::from_bytes(value.as_bytes()).ok()?))
+        };
+        fields.into_iter().map(|field| header(field).ok_or(SettingError::ImpersonationHeader)).collect()
     }
 
     /// Returns no credentials, for a server without TLS.

@@ -251,7 +251,8 @@ fn headers(given: Vec<Header>) -> Result<HeaderMap, ProbeError> {
     let mut headers = HeaderMap::new();
     for Header { name, value } in given {
         let name = HeaderName::try_from(name).map_err(|_| ProbeError::Invalid("httpHeaders has an invalid name"))?;
-        let value = HeaderValue::try_from(value.trim());
+        // The kubelet sends any UTF-8, which a conversion from `str` would reject.
+        let value = HeaderValue::from_bytes(value.trim().as_bytes());
         let mut value = value.map_err(|_| ProbeError::Invalid("httpHeaders has a value with a control character"))?;
         value.set_sensitive(true);
         headers.try_append(name, value).map_err(|_| ProbeError::Invalid("httpHeaders has too many entries"))?;

@@ -352,11 +352,11 @@ fn exit_codes_match_the_contract() {
     for (command, expected) in [("run", &[0, 64, 70, 75, 126, 127, 129][..]), ("status", &[0, 1, 64, 70])] {
         assert_eq!(documented_codes(&binary(), command), expected, "{command}");
     }
-    // Other tests cover 0, 1 and 64. 70 means an internal failure. Without enough file descriptors, either a component
-    // reports an error or a dependency panics, and both end the process with that code.
-    for (files, message) in [("6", "redleader: cannot set up"), ("10", "panicked")] {
+
+    // Other tests cover 0, 1 and 64, and a panic. 70 means an internal failure, such as a lack of file descriptors.
+    for files in ["6", "10"] {
         let broken = run_with_file_limit(&binary(), files);
         assert_eq!(broken.code, 70, "{broken:?}");
-        assert!(broken.stderr.contains(message), "{broken:?}");
+        assert!(broken.stderr.contains("redleader: cannot set up"), "{broken:?}");
     }
 }

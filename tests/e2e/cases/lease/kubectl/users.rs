@@ -52,6 +52,11 @@ pub fn tokens(cluster: &Cluster, laptop: &Laptop) -> Vec<Form> {
             ("empty fields in the user", empty, Works),
             ("a password", json!({"username": "a", "password": "b"}), FORBIDDEN),
             ("impersonation", json!({"token": admin, "as": "developer", "as-groups": ["a"], "as-uid": "1"}), Works),
+            (
+                "impersonation with text that is not ASCII",
+                json!({"token": admin, "as": "developer", "as-groups": ["é"], "as-user-extra": {"a.example/b": ["é"]}}),
+                Works,
+            ),
             ("impersonation of a user without access", json!({"token": admin, "as": "nobody"}), FORBIDDEN),
             ("impersonation of only a group", json!({"token": admin, "as-groups": ["a"]}), Fails("need `as`")),
             ("the oidc provider", provider("oidc", oidc), WorksWithWarning("never refreshed")),
