@@ -26,7 +26,8 @@ pub const CASES: &[Case] = &[
         "standard-alerts-defaults",
         defaults,
         "installed with the defaults, a release is complete and no standard alert fires; 0.2.0's fires three",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "standard-alerts-documented",
         only_the_leader_is_ready,

@@ -22,7 +22,7 @@ pub const CASES: &[Case] = &[
     Case::new("unreachable-suspect", causes::resign_to_suspect, "resign moves the lock to a suspect only by name")
         .soak_only(),
     Case::new("unreachable-kustomize", relabelled::keep_their_leader, "labels from Kustomize move no lock").soak_only(),
-    Case::new("unreachable-probe", kept::one_failed_probe, "one failed probe ends no leadership"),
+    Case::new("unreachable-probe", kept::one_failed_probe, "one failed probe ends no leadership").soak_only(),
     Case::new("unreachable-slow-apps", kept::slow_apps, "an app may need two minutes to start or stop").soak_only(),
     Case::new("unreachable-api", kept::api_outage, "five minutes without the API server end no leadership")
         .in_stage(Stage::Reboot)
