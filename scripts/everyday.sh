@@ -1,8 +1,12 @@
 # The suite of `make test`, which needs only Rust and Redis. scripts/test sources this file.
 # shellcheck disable=SC2154  # scripts/test sets out and packages.
 
-# The modules of tests/it that do not run, and the tests that must run alone according to .config/nextest.toml.
-readonly NOT_EVERYDAY='^wrapper::|failed_acquires::|elections_and_locks_of_a_process_'
+# The parts of tests/it that are left to `make test-all`: slow ones outside the main job, and those that must run alone.
+readonly NOT_EVERYDAY=(
+    wrapper:: network:: servers::emulated:: protocol::scripts_as_simulated::
+    http::app_failures:: http::ready_standby:: tools::advice:: tools::doctor tools::replicas
+    protocol::failed_acquires:: '.*::elections_and_locks_of_a_process_'
+)
 # The tests of tests/it that the last run has selected.
 readonly everyday_tests=$PWD/target/everyday-tests
 
@@ -18,7 +22,7 @@ list_everyday_tests() {
         integration --list --format=terse | sed -n 's/: test$//p' | grep -vxFf <(printf '%s\n' "${ignored[@]}")
         integration --format=pretty --exact "${ignored[@]}" |
             sed -n 's/^test \(.*\) \.\.\. ignored, needs redis-server$/\1/p'
-    } | grep -vE "$NOT_EVERYDAY"
+    } | grep -vE "^($(IFS='|' && echo "${NOT_EVERYDAY[*]}"))"
 }
 
 everyday_integration() {
@@ -35,7 +39,7 @@ everyday_integration() {
 }
 
 everyday_build() {
-    linted cargo build --quiet "${packages[@]}" --lib --bins --examples --test=it &&
+    linted cargo build "${packages[@]}" --lib --bins --examples --test=it &&
         cargo test --quiet --no-run -p redleader-core --lib --test=sim
 }
 
@@ -61,6 +65,6 @@ tier_test() {
     REDLEADER_BIN=${CARGO_TARGET_DIR:-$PWD/target}/debug/redleader part "real Redis nodes" everyday_integration
     finish_idle
 
-    echo "lints, proxy, wrapper, timing, faults, other servers and tools (make test-all), cluster (make e2e)" \
+    echo "lints, proxy, wrapper, timing, and the slower tests on servers (make test-all); the cluster (make e2e)" \
         >>"$out/skipped"
 }
