@@ -10,7 +10,7 @@ readonly NOT_EVERYDAY=(
 # The tests of tests/it that the last run has selected.
 readonly everyday_tests=$PWD/target/everyday-tests
 
-integration() { limited --foreground "$limit" cargo test --test it -- "$@"; }
+integration() { limited --foreground "$limit" cargo test --quiet --test it -- "$@"; }
 
 # Lists the tests of tests/it that need nothing, or only redis-server.
 list_everyday_tests() {

@@ -58,7 +58,8 @@ nextest_with_retries() {
 harness_with_retries() {
     local harness=$1 names=("${@:2}") threads=$jobs log=$out/harness try
     for try in 1 2 3; do
-        "$harness" --quiet --include-ignored --test-threads="$threads" --exact "${names[@]}" 2>&1 | tee "$log" && return
+        "$harness" --format=terse --include-ignored --test-threads="$threads" --exact "${names[@]}" 2>&1 |
+            tee "$log" && return
 
         # A finished run ends with an indented list of the failed tests. A crashed or interrupted run has none.
         mapfile -t names < <(awk '/^failures:$/ { list = "" } /^    [^ ]+$/ { list = list $1 "\n" }
