@@ -21,7 +21,7 @@
 //! * `program` (default) builds the `redleader` binary, which is a sidecar and process wrapper for Kubernetes and other
 //!   environments. Library users should turn it off.
 //! * `lease` adds [`Elector::on_lease`], and with it the `kube` crate. Your program must select a Kubernetes version
-//!   with a feature of `k8s-openapi` 0.29, and of no other version.
+//!   with a feature of `k8s-openapi` 0.29, even if it also uses another version of that crate.
 //! * `metrics` adds [`Elector::metrics`].
 //!
 //! # Guarantee and limits

@@ -21,8 +21,9 @@
 //! offline for one expiry), and clock rates differ by less than the drift factor. There is no fencing token, and no
 //! protection against nodes that restart empty. [Elections](crate::election) provide both, using a second key.
 //!
-//! A [`LockHolder`] does not restore its key on a node that has restarted empty, so a rolling restart of such nodes ends
-//! the lock. The lock is not fair: waiters do not queue, and a program that locks again at once can starve the others.
+//! By default, a [`LockHolder`] does not restore its key on a node that has restarted empty, so a rolling restart of
+//! such nodes ends the lock. The lock is not fair: waiters do not queue, and a program that locks again at once can
+//! starve the others.
 //!
 //! Validity is measured on the boot clock, so a lock that expires while the host is suspended is seen as expired.
 //!

@@ -228,9 +228,7 @@ fn events_are_rate_limited(release: &Release<'_>, seconds: u64) {
 
     let most = EVENT_BURST + seconds / 60;
     let transitions = 2 * handovers();
-    let text = format!(
-        "{transitions} transitions of two replicas in {seconds} s: {counts:?} Events, at most {most} each are documented"
-    );
+    let text = format!("{transitions} transitions of two replicas in {seconds} s: {counts:?} Events, limit {most}");
     figure("Events of a flapping leadership", &text);
     assert!(counts.iter().all(|count| (EVENT_BURST..=most).contains(count)), "{counts:?}");
 }
