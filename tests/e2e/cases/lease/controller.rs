@@ -176,7 +176,7 @@ fn cargo_build(directory: &Path, target: &Path, options: &[&str]) -> usize {
     enter(Path::new(&format!("/proc/{parent}/ns/net"))).expect("the network in which the tests were started");
     let mut cargo = Command::new("nice");
     let plain = test_support::cargo();
-    cargo.arg(plain.get_program()).args(plain.get_args()).env_remove("RUSTC_BOOTSTRAP");
+    cargo.arg(plain.get_program()).args(plain.get_args());
     cargo.arg("build").args(options).arg("--target-dir").arg(target);
     cargo.arg("--config").arg(package().join(".cargo/config.toml"));
     let output = cargo.current_dir(directory).output().expect("cargo is installed");
