@@ -43,7 +43,9 @@ impl UserLoader<'_> {
             fields.extend(values.iter().map(|value| (field.clone(), value.as_str())));
         }
 
-        if !as_user.is_set() && !fields.is_empty() {
+        // An extra key without values has no header, but needs a user all the same.
+        let has_extra = as_user_extra.as_ref().is_some_and(|extra| !extra.is_empty());
+        if !as_user.is_set() && (has_extra || !fields.is_empty()) {
             return Err(SettingError::NoImpersonatedUser);
         }
 
