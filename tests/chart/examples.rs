@@ -1,10 +1,9 @@
 //! Renders the values that the documentation recommends. These tests need Helm, but no cluster.
 
 use std::fs;
-use std::process::Command;
 
 use crate::compatibility::{MAIN, render, render_with};
-use test_support::TempDir;
+use test_support::{TempDir, example_chart};
 
 const README: &str = "charts/redleader/README.md";
 const PROXY: &str = "app.image=web,app.port=8080,proxy.enabled=true";
@@ -87,13 +86,7 @@ fn the_ssh_port_of_gitea_is_proxied_as_tcp() {
 #[ignore = "needs Helm"]
 fn the_example_chart_derives_the_selector_from_the_normalized_values() {
     const SELECTOR: &str = "REDLEADER_KUBE_SERVICE_SELECTOR";
-    let chart = TempDir::new();
-    let mut copy = Command::new("sh");
-    copy.args([
-        "-c",
-        r#"cp -r examples/chart/. "$0" && mkdir -p "$0/charts" && cp -r charts/redleader-lib "$0/charts""#,
-    ]);
-    assert!(copy.arg(chart.path()).status().unwrap().success());
+    let chart = example_chart();
     let render = |value: &str| render(chart.path().to_str().unwrap(), &[&format!("redleader.{value}")]).unwrap();
 
     for (value, selects_role) in [("mode=label", true), ("mode=Label", true), ("mode=Readiness", false)] {

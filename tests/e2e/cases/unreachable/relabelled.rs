@@ -1,17 +1,16 @@
 //! Pods and a Service whose labels Kustomize has changed after Helm has rendered them.
 
 use std::path::Path;
-use std::process::Command;
 
 use super::shared::{LABEL, LEASE, Leader, READINESS, SHORT_GAP, finish_with_resign};
 use crate::case::in_parallel;
 use crate::cases::api::COOLDOWN;
 use crate::cases::gated::app::{App, HANDOVER};
-use crate::cluster::{Cluster, IMAGE, WEB, feed, must_succeed, package};
+use crate::cluster::{Cluster, IMAGE, WEB, feed, must_succeed};
 use crate::pod;
 use crate::release::{LONG, chart, render};
-use test_support::TempDir;
 use test_support::wait::eventually;
+use test_support::{TempDir, example_chart};
 
 const KUSTOMIZATION: &str = "\
 resources: [rendered.yaml]
@@ -69,12 +68,7 @@ fn in_a_rollout(cluster: &Cluster) {
 }
 
 fn with_the_example_chart(cluster: &Cluster) {
-    let directory = TempDir::new();
-    let copy = directory.join("chart");
-    let mut prepare = Command::new("sh");
-    prepare.args(["-c", r#"cp -r examples/chart "$0" && mkdir "$0/charts" && cp -r charts/redleader-lib "$0/charts""#]);
-    must_succeed("copy the chart", prepare.arg(&copy).current_dir(package()).output().unwrap());
-
+    let copy = example_chart();
     let app = App::new(cluster, "relabelled-example", &[]);
     let image = |prefix: &str, image: &str| {
         let (repository, tag) = image.split_once(':').unwrap();
@@ -82,7 +76,7 @@ fn with_the_example_chart(cluster: &Cluster) {
     };
     let on_lease = "redleader.lease.enabled=true,redleader.rolloutHandover=false,redleader.redis.addresses=null,\
                     redleader.redis.existingSecret=";
-    apply(&app, &copy, &[image("image", WEB), image("redleader.image", IMAGE), on_lease.to_owned()]);
+    apply(&app, copy.path(), &[image("image", WEB), image("redleader.image", IMAGE), on_lease.to_owned()]);
 
     let path = format!("/api/v1/namespaces/{}/pods?labelSelector=redleader.dev%2Frole", app.release.name);
     let pods = eventually("both pods have a role and an address", LONG, || {
