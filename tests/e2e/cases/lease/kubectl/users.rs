@@ -59,6 +59,7 @@ pub fn tokens(cluster: &Cluster, laptop: &Laptop) -> Vec<Form> {
             ),
             ("impersonation of a user without access", json!({"token": admin, "as": "nobody"}), FORBIDDEN),
             ("impersonation of only a group", json!({"token": admin, "as-groups": ["a"]}), Fails("need `as`")),
+            ("impersonation of only a key", json!({"token": admin, "as-user-extra": {"a": []}}), Fails("need `as`")),
             ("the oidc provider", provider("oidc", oidc), WorksWithWarning("never refreshed")),
             ("the gcp provider", provider("gcp", gcloud), Tolerated("gke-gcloud-auth-plugin")),
             ("the azure provider", provider("azure", json!({})), Fails("use an `exec` plugin")),
