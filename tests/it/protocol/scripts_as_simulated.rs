@@ -291,8 +291,9 @@ impl NodePair {
             Outcome::Released { time_us, .. } => *time_us,
             Outcome::Survey { .. } | Outcome::Plain { .. } | Outcome::Unsent | Outcome::Failed(_) => seen.time,
         };
-        // A server that is descheduled during a script still uses its start time.
-        let tolerance = TOLERANCE_MS + (seen.time - seen.before) / 1000;
+        // A server that is descheduled during a script still uses its start time. Valkey 9.1 interpolates its
+        // clock between readings, so its time can also go back by some microseconds (valkey-io/valkey#3193).
+        let tolerance = TOLERANCE_MS + seen.time.saturating_sub(seen.before) / 1000;
         self.slow += u64::from(tolerance > TOLERANCE_MS);
         let mut expected = self.node.clone();
         let (ours, _) = apply(&mut expected, time, self.scripts.list(), what);
