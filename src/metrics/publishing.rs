@@ -17,7 +17,7 @@ labels! {
         Event = "event",
         /// This pod's deletion cost.
         DeletionCost = "deletion-cost",
-        /// The label and condition of the displaced leader's pod.
+        /// The label and the conditions of the displaced leader's pod.
         Predecessor = "predecessor",
     }
 }

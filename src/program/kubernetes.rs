@@ -39,6 +39,7 @@ mod label;
 mod condition;
 mod deletion_cost;
 mod predecessor;
+pub(crate) mod stale_ready;
 mod lease_mirror;
 mod split_brain;
 mod event;
@@ -64,8 +65,9 @@ use last_reply::SharedReply;
 use lease_mirror::LeaseMirror;
 use membership_tracker::MembershipTracker;
 use predecessor::Predecessor;
-use publisher::{PublisherContext, keep_published};
+use publisher::{PublisherContext, RetryState, keep_published};
 use snapshot::Snapshot;
+use stale_ready::StaleReady;
 use watched_pod::WatchedPod;
 
 /// The running publishers.
@@ -95,6 +97,7 @@ impl Publishing {
         watch: Watch,
         metrics: &Metrics,
         has_proxy: bool,
+        listen_port: Option<u16>,
     ) -> Result<Self, ConnectError> {
         let api = Arc::new(Api::connect(&settings.cluster)?);
         let (sender, snapshots) = watch::channel(Snapshot::default());
@@ -123,9 +126,18 @@ impl Publishing {
         if settings.deletion_cost {
             publishers.spawn(keep_published(DeletionCost, context.clone(), metrics_of(Target::DeletionCost)));
         }
+
+        let mut others = JoinSet::new();
         if settings.label || settings.condition {
+            let metrics = metrics_of(Target::Predecessor);
+            if settings.condition {
+                let retry = RetryState::new(metrics.clone());
+                let task = StaleReady { context: context.clone(), own_pod: Arc::clone(&pod), port: listen_port, retry };
+                others.spawn(task.run());
+            }
+
             let predecessor = Predecessor { settings: settings.clone(), has_proxy };
-            publishers.spawn(keep_published(predecessor, context.clone(), metrics_of(Target::Predecessor)));
+            publishers.spawn(keep_published(predecessor, context.clone(), metrics));
         }
 
         if let Some(name) = &settings.lease {
@@ -137,7 +149,6 @@ impl Publishing {
             publishers.spawn(event::publish(replica.clone(), context.clone(), metrics_of(Target::Event)));
         }
 
-        let mut others = JoinSet::new();
         let publishes_on_pod = settings.label || settings.condition || settings.deletion_cost;
         if publishes_on_pod || service.is_some() {
             others.spawn(pod.watch());
@@ -145,7 +156,7 @@ impl Publishing {
         others.spawn(rbac::report(api, settings.clone()));
 
         // The selector alone does not change how the app is detected.
-        let own_pod = OwnPod { latest: publishes_on_pod.then_some(context.own_pod), routing, port: None };
+        let own_pod = OwnPod { latest: publishes_on_pod.then_some(context.own_pod), routing, port: listen_port };
         Ok(Self { publishers, others, own_pod, service })
     }
 
@@ -157,8 +168,8 @@ impl Publishing {
 
     /// Returns a view of the replica's pod, for app detection.
     #[must_use]
-    pub fn own_pod(&self, listen_port: Option<u16>) -> OwnPod {
-        OwnPod { port: listen_port, ..self.own_pod.clone() }
+    pub fn own_pod(&self) -> OwnPod {
+        self.own_pod.clone()
     }
 
     /// Returns a view of the pod's membership in its Service, or `None` without `--kube-service-selector`.

@@ -1,4 +1,4 @@
-//! Firewall rules between a pod and the API server or its kubelet, in the cluster's network namespace.
+//! Firewall rules between a pod and the API server, its kubelet or Redis, in the cluster's network namespace.
 
 use std::process::{Command, Output};
 
@@ -14,6 +14,11 @@ impl Firewall {
     /// Drops all packets from this pod to the API server.
     pub fn around(address: &str) -> Self {
         Self::new(vec![words(&["INPUT", "-s", address, "-p", "tcp", "--dport", PORT, "-j", "DROP"])])
+    }
+
+    /// Drops all packets from this pod to Redis nodes.
+    pub fn before_redis(address: &str) -> Self {
+        Self::new(vec![words(&["FORWARD", "-s", address, "-p", "tcp", "--dport", "6379", "-j", "DROP"])])
     }
 
     /// Drops the kubelet's probes of this pod's redleader, and the test's own requests too.

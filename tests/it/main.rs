@@ -139,6 +139,7 @@ mod kubernetes {
     pub mod chart_hooks;
     mod outages;
     mod publishing;
+    mod stale_ready;
     mod unreachable;
 }
 

@@ -277,7 +277,7 @@ pub struct KubernetesArgs {
     #[arg(long, value_name = "on|off", env = "REDLEADER_KUBE_LABEL", hide_env_values = true)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
     pub kube_label: String,
-    /// Set the pod condition redleader.dev/leader, for use in readinessGates.
+    /// Set the pod condition redleader.dev/leader, for use in readinessGates, and mark a gated former leader unready.
     #[arg(long, value_name = "on|off", env = "REDLEADER_KUBE_CONDITION", hide_env_values = true)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
     pub kube_condition: String,

@@ -177,7 +177,13 @@ fn start_publishing(
 ) -> Result<Option<Publishing>, RunError> {
     let Some(settings) = &config.kubernetes else { return Ok(None) };
     let Endpoints { ttl, watch, metrics, proxy, .. } = &*endpoints;
-    let publishing = Publishing::start(settings, replica, *ttl, watch.clone(), metrics, proxy.is_some())?;
+    let port = match config.listen {
+        Listen::Off => None,
+        Listen::At(address) => Some(address.port()),
+        Listen::Everywhere(port) => Some(port),
+    };
+
+    let publishing = Publishing::start(settings, replica, *ttl, watch.clone(), metrics, proxy.is_some(), port)?;
     endpoints.routing = publishing.routing();
     Ok(Some(publishing))
 }
@@ -191,12 +197,7 @@ fn watch_app(
 ) -> Arc<AppMonitor> {
     let app = &config.watched_app;
     let ready = config.app_ready.as_ref();
-    let port = match config.listen {
-        Listen::Off => None,
-        Listen::At(address) => Some(address.port()),
-        Listen::Everywhere(port) => Some(port),
-    };
-    let pod = publishing.map(|publishing| publishing.own_pod(port)).unwrap_or_default();
+    let pod = publishing.map(Publishing::own_pod).unwrap_or_default();
     let Endpoints { watch, requests, .. } = endpoints;
     let monitor = Arc::new(AppMonitor::new(app, ready, proxy.map(Proxy::gate), watch.clone(), requests.clone(), pod));
     app_health::start(&monitor, app, ready);

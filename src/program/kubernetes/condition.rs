@@ -1,6 +1,7 @@
 //! Publishes the pod condition `redleader.dev/leader`, for `readinessGates` and `kubectl describe pod`.
 //!
-//! The `Ready` condition is owned by the kubelet, which computes it from probes and readiness gates.
+//! The `Ready` condition is owned by the kubelet, which computes it from probes and readiness gates. Only `stale_ready`
+//! changes it, and only to false.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -10,7 +11,7 @@ use kube::core::params::Patch;
 use serde_json::{Value, json};
 
 use super::last_reply::SharedReply;
-use super::pod::{CONDITION, Pod};
+use super::pod::{CONDITION, Pod, READY};
 use super::publisher::{Publish, PublisherContext};
 use super::snapshot::Snapshot;
 use crate::api_server::failure::Failure;
@@ -24,6 +25,13 @@ pub(super) struct ConditionValue {
     status: String,
     reason: String,
     message: String,
+}
+
+impl ConditionValue {
+    /// Returns the value that a successor sets on its predecessor's pod.
+    fn displaced(message: String) -> Self {
+        Self { status: "False".to_owned(), reason: "Displaced".to_owned(), message }
+    }
 }
 
 #[derive(Default)]
@@ -73,7 +81,7 @@ impl Publish for Condition {
     async fn send(&self, context: &PublisherContext, desired: &ConditionValue) -> Result<Option<u64>, Failure> {
         let since = self.transition_time(context, &desired.status);
         let pod = json!({"uid": context.pod.uid});
-        let result = set(context, &context.pod.name, &pod, desired, since.clone()).await;
+        let result = set(context, &context.pod.name, &pod, CONDITION, desired, since.clone()).await;
         self.reply.record(token_in(&desired.status, &desired.message), &result);
 
         let pod = result?;
@@ -88,18 +96,19 @@ impl Publish for Condition {
     }
 }
 
-/// Sets this condition with a strategic merge patch, which preserves the kubelet's conditions. `metadata` holds the
+/// Sets one condition with a strategic merge patch, which preserves the other conditions. `metadata` holds the
 /// preconditions: the pod's UID and optionally its resource version.
 async fn set(
     context: &PublisherContext,
     name: &str,
     metadata: &Value,
+    condition_type: &str,
     value: &ConditionValue,
     since: Time,
 ) -> Result<Pod, Failure> {
     let ConditionValue { status, reason, message } = value.clone();
     let condition = PodCondition {
-        type_: CONDITION.to_owned(),
+        type_: condition_type.to_owned(),
         status,
         reason: Some(reason),
         message: Some(message),
@@ -117,13 +126,20 @@ pub(super) async fn clear(
     pod: &Pod,
     token: Token,
     successor: Token,
+) -> Result<Pod, Failure> {
+    let message = format!("was displaced from leading with token {token} by one with token {successor}");
+    set(context, name, &pod.preconditions(), CONDITION, &ConditionValue::displaced(message), now()).await
+}
+
+/// Sets a previous leader's `Ready` to false, unless its pod has changed since it was read.
+pub(super) async fn mark_unready(
+    context: &PublisherContext,
+    name: &str,
+    pod: &Pod,
+    successor: Token,
 ) -> Result<(), Failure> {
-    let value = ConditionValue {
-        status: "False".to_owned(),
-        reason: "Displaced".to_owned(),
-        message: format!("was displaced from leading with token {token} by one with token {successor}"),
-    };
-    set(context, name, &pod.preconditions(), &value, now()).await.map(drop)
+    let message = format!("marked unready by redleader in {}, which leads with token {successor}", context.pod.name);
+    set(context, name, &pod.preconditions(), READY, &ConditionValue::displaced(message), now()).await.map(drop)
 }
 
 const MESSAGE_PREFIX: &str = "leads with token ";

@@ -98,11 +98,16 @@ impl Container {
     /// Returns true if the readiness probe asks this process, which listens on `own_port`, or runs its binary.
     fn probes_redleader(&self, own_port: Option<u16>) -> bool {
         let Some(probe) = &self.readiness_probe else { return false };
-        let target = &probe["httpGet"]["port"];
-        let is_target = |number: u16| {
-            *target == number || self.ports.iter().any(|port| port.container_port == number && *target == port.name)
-        };
-        own_port.is_some_and(is_target) || probe["exec"]["command"][0].as_str().is_some_and(names_redleader)
+        let asks_own_port = own_port.is_some_and(|port| self.probed_path(port).is_some());
+        asks_own_port || probe["exec"]["command"][0].as_str().is_some_and(names_redleader)
+    }
+
+    /// Returns the path that the readiness probe requests on this port, or `None` if it sends no request there.
+    fn probed_path(&self, number: u16) -> Option<&str> {
+        let request = &self.readiness_probe.as_ref()?["httpGet"];
+        let target = &request["port"];
+        let is_named = self.ports.iter().any(|port| port.container_port == number && *target == port.name);
+        (*target == number || is_named).then(|| request["path"].as_str().unwrap_or("/"))
     }
 }
 
@@ -114,6 +119,15 @@ fn names_redleader(path: &str) -> bool {
 impl PodSpec {
     pub(super) fn has_readiness_gate(&self, condition: &str) -> bool {
         self.readiness_gates.iter().any(|gate| gate.condition_type == condition)
+    }
+
+    /// Returns true if a container's readiness probe requests `/readyz` on `port`.
+    pub(super) fn probes_leadership(&self, port: u16) -> bool {
+        let containers = self.init_containers.iter().chain(&self.containers);
+        let paths = containers.filter_map(|container| container.probed_path(port));
+
+        // The kubelet adds a missing slash, and `/readyz` ignores a query.
+        paths.filter_map(|path| path.split('?').next()).any(|path| matches!(path, "/readyz" | "readyz"))
     }
 
     /// Returns true if a native sidecar is not ready. redleader does not count, because it may be ready only as leader.

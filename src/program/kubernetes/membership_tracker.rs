@@ -153,3 +153,34 @@ impl MembershipTracker {
         if is_explained { Ok(()) } else { Err(failure) }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejected_get_confirms_only_a_rejected_label() {
+        let selector = Selector::parse("app=web,redleader.dev/role=leader").unwrap();
+        let mut tracker = MembershipTracker {
+            selector,
+            deleted_at: None,
+            publishes_condition: false,
+            leading: None,
+            published: None,
+        };
+
+        for (label, get, confirms) in [
+            (Code::Unauthorized, Code::Unauthorized, true),
+            (Code::Forbidden, Code::Forbidden, true),
+            (Code::Forbidden, Code::Timeout, false),
+            (Code::Timeout, Code::Forbidden, false),
+        ] {
+            let mut reply = LastReply::default();
+            reply.record::<()>(Some(7), &Err(Failure::new(label, "patch the pod")));
+            let answers = Answers { pod: None, is_gone: false, label: reply, condition: LastReply::default() };
+
+            let result = tracker.confirm(Err(Failure::new(get, "get the pod")), &answers, Moment::default());
+            assert_eq!(result.is_ok(), confirms, "{label:?}, {get:?}");
+        }
+    }
+}

@@ -17,6 +17,8 @@ pub(super) const LEADER: &str = "leader";
 pub(super) const STANDBY: &str = "standby";
 /// The type of the pod condition.
 pub(super) const CONDITION: &str = "redleader.dev/leader";
+/// The type of the kubelet's condition that puts a pod into its Services.
+pub(super) const READY: &str = "Ready";
 /// The annotation that determines which pods a ReplicaSet deletes first when it scales down.
 pub(super) const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 
@@ -83,7 +85,7 @@ impl Pod {
 
     /// Returns the kubelet's `Ready` condition.
     pub(super) fn ready(&self) -> Option<&PodCondition> {
-        self.status.conditions.iter().find(|condition| condition.type_ == "Ready")
+        self.status.conditions.iter().find(|condition| condition.type_ == READY)
     }
 
     pub(super) fn is_ready(&self) -> bool {
@@ -97,6 +99,11 @@ impl Pod {
     /// Returns true if [`CONDITION`] is a readiness gate of the pod.
     pub(super) fn has_gate(&self) -> bool {
         self.spec.has_readiness_gate(CONDITION)
+    }
+
+    /// Returns true if a readiness probe of the pod requests `/readyz` on `port`.
+    pub(super) fn probes_leadership(&self, port: u16) -> bool {
+        self.spec.probes_leadership(port)
     }
 
     /// Returns true if the pod cannot be Ready until [`CONDITION`] is set.
@@ -121,7 +128,7 @@ impl Pod {
 
     /// Describes a pod that is not Ready, with the explanations of the scheduler and the kubelet.
     pub(super) fn describe_not_ready(&self) -> String {
-        let explains = |condition: &&PodCondition| ["PodScheduled", "Ready"].contains(&condition.type_.as_str());
+        let explains = |condition: &&PodCondition| ["PodScheduled", READY].contains(&condition.type_.as_str());
         let messages = self.status.conditions.iter().filter(explains).filter_map(|condition| condition.message.clone());
         let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
         let details: Vec<String> = messages.chain(statuses.filter_map(ContainerStatus::obstacle)).collect();

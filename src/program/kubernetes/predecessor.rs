@@ -26,8 +26,18 @@ const OWN_LABEL_WAIT: Duration = Duration::from_millis(500);
 /// The pods of previous leaders, and the fencing token of their successor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Displaced {
-    names: Vec<String>,
-    successor: Token,
+    pub(super) names: Vec<String>,
+    pub(super) successor: Token,
+}
+
+impl Displaced {
+    /// Returns `None` unless the replica in the pod `own_name` leads, and has seen another pod lead before.
+    pub(super) fn of(snapshot: &Snapshot, own_name: &str) -> Option<Self> {
+        let lead = snapshot.lead.as_ref()?;
+        let names = lead.displaced.iter().filter(|name| is_object_name(name) && *name != own_name);
+        let names: Vec<String> = names.cloned().collect();
+        (!names.is_empty()).then_some(Self { names, successor: lead.token })
+    }
 }
 
 pub(super) struct Predecessor {
@@ -40,10 +50,7 @@ impl Publish for Predecessor {
     type State = Option<Displaced>;
 
     fn desired(&self, snapshot: &Snapshot) -> Option<Displaced> {
-        let lead = snapshot.lead.as_ref()?;
-        let names = lead.displaced.iter().filter(|name| is_object_name(name) && **name != self.settings.pod.name);
-        let names: Vec<String> = names.cloned().collect();
-        (!names.is_empty()).then_some(Displaced { names, successor: lead.token })
+        Displaced::of(snapshot, &self.settings.pod.name)
     }
 
     fn needs_no_request(&self, desired: &Option<Displaced>) -> bool {
@@ -83,12 +90,12 @@ impl Predecessor {
     /// Clears the named pod's label and condition if their token is lower than `successor`.
     async fn clear(&self, context: &PublisherContext, name: &str, successor: Token) -> Result<(), Failure> {
         let Some(mut pod) = context.pods().find::<Pod>(name).await? else { return Ok(()) };
-        let is_older = |token: Option<Token>| token.filter(|token| *token < successor);
         let mut result = Ok(());
 
         if self.settings.label
             && pod.role() == Some(LEADER)
-            && let Some(token) = is_older(pod.token())
+            && let Some(token) = pod.token()
+            && token < successor
         {
             match context.pods().patch(name, &Patch::Merge(self.cleared(&pod))).await {
                 Ok(changed) => {
@@ -99,11 +106,8 @@ impl Predecessor {
             }
         }
 
-        if self.settings.condition
-            && let Some(token) = is_older(pod.condition().and_then(condition::token_of))
-        {
-            condition::clear(context, name, &pod, token, successor).await?;
-            info!(holder = name, token, "the displaced leader's condition is cleared");
+        if self.settings.condition {
+            clear_condition(context, name, pod, successor).await?;
         }
 
         result
@@ -118,4 +122,19 @@ impl Predecessor {
         }
         json!({"metadata": metadata})
     }
+}
+
+/// Clears the pod's condition if its token is lower than `successor`, and returns the pod as it is afterwards.
+pub(super) async fn clear_condition(
+    context: &PublisherContext,
+    name: &str,
+    pod: Pod,
+    successor: Token,
+) -> Result<Pod, Failure> {
+    let older = pod.condition().and_then(condition::token_of).filter(|token| *token < successor);
+    let Some(token) = older else { return Ok(pod) };
+
+    let changed = condition::clear(context, name, &pod, token, successor).await?;
+    info!(holder = name, token, "the displaced leader's condition is cleared");
+    Ok(changed)
 }

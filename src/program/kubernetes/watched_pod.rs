@@ -37,6 +37,18 @@ impl WatchedPod {
         self.is_gone.load(Ordering::Relaxed)
     }
 
+    /// Returns true if the pod exists, and its last state satisfies the predicate.
+    pub(super) fn satisfies(&self, predicate: impl Fn(&Pod) -> bool) -> bool {
+        !self.is_gone() && self.latest.borrow().as_ref().is_some_and(predicate)
+    }
+
+    /// Waits until [`Self::satisfies`] returns true.
+    pub(super) async fn wait_until(&self, predicate: impl Fn(&Pod) -> bool) {
+        let mut changes = self.subscribe();
+        // The channel cannot close, because `self` has its sender.
+        while !self.satisfies(&predicate) && changes.changed().await.is_ok() {}
+    }
+
     /// Watches the pod until the process exits.
     pub(super) async fn watch(self: Arc<Self>) {
         let on_change = |object: Option<Value>, _| {

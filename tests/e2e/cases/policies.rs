@@ -129,6 +129,10 @@ fn status_of(kind: &str, status: &str) -> Value {
     json!({"status": {"conditions": [{"type": kind, "status": status}]}})
 }
 
+fn both_false() -> Value {
+    json!({"status": {"conditions": [{"type": LEADER, "status": "False"}, {"type": "Ready", "status": "False"}]}})
+}
+
 fn own_pod_trials(own: &str) -> Vec<Trial<'_>> {
     vec![
         (own, "", label(ROLE, "leader"), ""),
@@ -153,6 +157,7 @@ fn own_pod_trials(own: &str) -> Vec<Trial<'_>> {
         (own, "/status", json!({"status": {"startTime": null}}), STATUS),
         (own, "/status", address("10.88.0.250"), STATUS),
         (own, "/status", status_of("Ready", "Unknown"), CONDITIONS),
+        (own, "/status", status_of("Ready", "False"), CONDITIONS),
         (own, "/status", status_of("example.com/x", "True"), CONDITIONS),
         (own, "/status", json!({"status": {"conditions": [{"type": "Ready", "$patch": "delete"}]}}), CONDITIONS),
     ]
@@ -177,7 +182,15 @@ fn other_pod_trials<'a>(leader: &'a str, standby: &'a str, foreign: &'a str) -> 
         (leader, "", annotation("example", "x"), ANNOTATIONS),
         (leader, "", json!({"spec": {"activeDeadlineSeconds": 1}}), ONLY_ROLE),
         (leader, "/status", status_of("Ready", "False"), CONDITIONS),
+        (leader, "/status", both_false(), CONDITIONS),
         (leader, "/status", address("10.88.0.250"), STATUS),
+        // Only `Ready` may change, only to false, and only on another pod whose leader condition is false.
+        (standby, "/status", status_of("Ready", "False"), ""),
+        (standby, "/status", status_of("Ready", "Unknown"), CONDITIONS),
+        (standby, "/status", status_of("ContainersReady", "False"), CONDITIONS),
+        (standby, "/status", json!({"status": {"conditions": [{"type": "Ready", "message": "x"}]}}), CONDITIONS),
+        (standby, "/status", json!({"status": {"conditions": [{"type": "Ready", "$patch": "delete"}]}}), CONDITIONS),
+        (foreign, "/status", status_of("Ready", "False"), CONDITIONS),
         (standby, "", label(ROLE, "leader"), OTHERS),
         (standby, "", label(ROLE, Value::Null), OTHERS),
         (standby, "", annotation(COST, "1000"), OTHERS),
@@ -222,7 +235,7 @@ pub fn assert_other_patches_denied(release: &Release<'_>, policy: &str, binding:
         let result = attempt(release, &token, pod, subresource, patch);
         result.unwrap_or_else(|err| panic!("{patch} is rejected by something else: {err}"));
     }
-    let counts = format!("{} of {} trials rejected, by all 6 clauses; none without it", rejected.len(), trials.len());
+    let counts = format!("{} of {} trials rejected, by all 7 clauses; none without it", rejected.len(), trials.len());
     figure("admission policy", &counts);
 }
 

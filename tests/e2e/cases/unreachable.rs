@@ -1,10 +1,13 @@
-//! Leaders whose pod is not in their Service.
+//! Leaders whose pod is not in their Service, and former leaders whose pod still is.
 
 mod causes;
+mod former_leader;
+mod harmless_patch;
 mod kept;
 mod kubelet;
 mod relabelled;
 mod rollouts;
+mod second_node;
 mod shared;
 mod times;
 
@@ -37,5 +40,17 @@ pub const CASES: &[Case] = &[
         .soak_only(),
     Case::new("unreachable-runbook", kubelet::runbook, "without the flag, the runbook's steps need no kubelet")
         .in_stage(Stage::Reboot)
+        .soak_only(),
+    Case::new("former-stalls", former_leader::in_stalls, "a former leader leaves the Service without its kubelet")
+        .in_stage(Stage::Reboot),
+    Case::new("former-node-lost", former_leader::node_lost, "it does so if its Kubernetes node is lost")
+        .in_stage(Stage::Reboot)
+        .soak_only(),
+    Case::new("former-spared", harmless_patch::spared, "it stays Ready in mode label, or without a Ready successor")
+        .in_stage(Stage::Reboot)
+        .soak_only(),
+    Case::new("former-quick", harmless_patch::quick_handovers, "after quick handovers, the leader is Ready in time")
+        .soak_only(),
+    Case::new("former-upgrade", harmless_patch::last_release, "each mode upgrades and rolls back with the condition")
         .soak_only(),
 ];

@@ -81,6 +81,10 @@ impl<'a> App<'a> {
         });
     }
 
+    pub fn is_on_lease(&self) -> bool {
+        self.release.values.iter().any(|value| value.contains("lease.enabled=true"))
+    }
+
     /// Runs a kubectl command in the release's namespace.
     pub fn kubectl(&self, command: &str) -> String {
         let words: Vec<&str> = ["-n", &self.release.name].into_iter().chain(command.split(' ')).collect();

@@ -3,12 +3,13 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use super::second_node::{Placed, Stall, install};
 use super::shared::{
     GATE, LABEL, LEASE, Leader, READINESS, SHORT_GAP, WRAPPER, assert_gap, finish_with_resign, wait_for_answer,
 };
 use crate::case::in_parallel;
-use crate::cases::events::{LOST, ON_SURVIVOR, wait_for_node};
-use crate::cases::gated::app::{App, HANDOVER};
+use crate::cases::events::wait_for_node;
+use crate::cases::gated::app::HANDOVER;
 use crate::cases::operations::manual;
 use crate::cluster::Cluster;
 use crate::endpoint_watch::EndpointWatch;
@@ -16,53 +17,9 @@ use crate::pod;
 use crate::release::LONG;
 use test_support::wait::{eventually, let_time_pass, wait_until};
 
-/// Puts half of the replicas on each Kubernetes node.
-const SPREAD: &str = "topologySpreadConstraints[0].maxSkew=1,\
-    topologySpreadConstraints[0].topologyKey=kubernetes.io/hostname,\
-    topologySpreadConstraints[0].whenUnsatisfiable=DoNotSchedule,\
-    topologySpreadConstraints[0].labelSelector.matchLabels.app\\.kubernetes\\.io/component=replica";
 /// Makes the replicas of the stopped kubelet the first choice, which is the worst case.
 const PREFERS_LOST: &str = "extraEnv[0].name=REDLEADER_ZONE,extraEnv[0].valueFrom.fieldRef.fieldPath=spec.nodeName,\
     extraEnv[1].name=REDLEADER_PREFER_ZONE,extraEnv[1].value=node2";
-
-/// A guard that stops the kubelet, and restarts it when dropped.
-struct StoppedKubelet<'a>(&'a Cluster);
-
-impl<'a> StoppedKubelet<'a> {
-    fn new(cluster: &'a Cluster) -> Self {
-        cluster.part("stop", "kubelet2");
-        Self(cluster)
-    }
-}
-
-impl Drop for StoppedKubelet<'_> {
-    fn drop(&mut self) {
-        self.0.part("start", "kubelet2");
-    }
-}
-
-/// A release whose leader has that kubelet.
-struct Placed<'a> {
-    app: App<'a>,
-    leader: Leader,
-}
-
-fn install<'a>(cluster: &'a Cluster, name: &str, replicas: usize, values: &[&str]) -> Placed<'a> {
-    let count = format!("replicas={replicas}");
-    let app = App::new(cluster, &format!("kubelet-{name}"), &[&[ON_SURVIVOR, SPREAD, &count], values].concat());
-    app.release.install();
-    app.release.settle(replicas);
-
-    let leader = eventually("the leader is on the Kubernetes node", LONG, || {
-        let leader = Leader::of(&app);
-        if leader.pod["spec"]["nodeName"] != LOST {
-            pod::resign(pod::redleader(&leader.name), "5s");
-            return None;
-        }
-        app.release.ready().contains(&leader.name).then_some(leader)
-    });
-    Placed { app, leader }
-}
 
 /// Installs releases with a Service, all at once.
 fn install_all<'a>(cluster: &'a Cluster, setups: &[(&str, usize, &[&str])]) -> Vec<Placed<'a>> {
@@ -78,7 +35,7 @@ fn install_all<'a>(cluster: &'a Cluster, setups: &[(&str, usize, &[&str])]) -> V
 /// Stops the kubelet until every release serves again, and restarts it. `meanwhile` runs right after the stop.
 fn assert_recovery(cluster: &Cluster, all: Vec<Placed<'_>>, meanwhile: impl Fn(&Placed<'_>)) {
     let watches = Vec::from_iter(all.iter().map(|placed| EndpointWatch::start(&placed.app.release)));
-    let stopped = StoppedKubelet::new(cluster);
+    let stopped = Stall::KubeletKilled.begin(cluster);
     all.iter().for_each(meanwhile);
     for Placed { app, leader } in &all {
         wait_for_answer(app, &[&leader.name]);
@@ -114,7 +71,7 @@ pub fn other_modes(cluster: &Cluster) {
         ],
     );
 
-    let stopped = StoppedKubelet::new(cluster);
+    let stopped = Stall::KubeletKilled.begin(cluster);
     let_time_pass("the kubelet restarts", Duration::from_secs(20));
     drop(stopped);
     in_parallel(all.iter().map(|placed| &placed.leader), |leader| leader.assert_stays(SHORT_GAP));
@@ -146,7 +103,7 @@ pub fn runbook(cluster: &Cluster) {
     const PAGE: &str = "runbooks/RedleaderLeaderNotReady.md";
     let on_redis = install(cluster, "runbook-redis", 2, &["mode=readiness,nodes.count=3,lock=job"]);
     let on_lease = install(cluster, "runbook-lease", 2, &["mode=readiness", LEASE]);
-    let stopped = StoppedKubelet::new(cluster);
+    let stopped = Stall::KubeletKilled.begin(cluster);
     wait_for_node(cluster, "Unknown");
 
     in_parallel([(on_redis, "On Redis nodes"), (on_lease, "On a Lease")], |(Placed { app, leader }, heading)| {
