@@ -130,6 +130,8 @@ struct Latest<V: ?Sized> {
     last_error: Option<Box<LastError>>,
     /// The reason why the app does not serve.
     app_fault: Option<Box<AppFault>>,
+    /// The failure of the health check of a draining leader, of which the election is not told.
+    spared_failure: Option<Box<str>>,
     /// True if the app could serve at once after a handover to this replica.
     is_app_ready: bool,
     service: Option<Box<ServiceReport>>,
@@ -220,6 +222,7 @@ pub fn channel<V: View + 'static>(view: V) -> (Publisher<V>, Watch) {
             shown: None,
             last_error: None,
             app_fault: None,
+            spared_failure: None,
             is_app_ready: false,
             service: None,
             unready: None,
@@ -303,6 +306,10 @@ impl Watch {
             reason = format!("{reason}; {stand_back}");
         }
 
+        if let Some(failure) = self.spared_failure() {
+            reason = format!("{reason}; {failure}");
+        }
+
         match self.app_fault() {
             Some(fault) => format!("{reason}; {fault}"),
             None => reason,
@@ -334,6 +341,17 @@ impl Watch {
     pub(crate) fn app_fault(&self) -> Option<AppFault> {
         let latest = self.shared.latest();
         latest.app_fault.as_deref().or_else(|| latest.service.as_ref()?.fault.as_ref()).cloned()
+    }
+
+    /// Returns the failure of the health check, if this leader keeps its lock only because it drains.
+    pub(crate) fn spared_failure(&self) -> Option<Box<str>> {
+        self.shared.latest().spared_failure.clone()
+    }
+
+    /// Sets the result of [`Watch::spared_failure`]. It has no effect on the election.
+    #[cfg(feature = "program")]
+    pub(crate) fn set_spared_failure(&self, failure: Option<String>) {
+        self.shared.latest().spared_failure = failure.map(String::into_boxed_str);
     }
 
     pub(crate) fn reachability(&self) -> Reachability {

@@ -99,7 +99,12 @@ fn root(endpoints: &Endpoints, headers: &HeaderMap) -> Response {
 async fn scrape(State(endpoints): State<Arc<Endpoints>>) -> Response {
     // Yield, so that back-to-back scrapes on one connection cannot delay a signal or a probe.
     tokio::task::yield_now().await;
-    let (leadership, now) = endpoints.leadership();
+    let (mut leadership, now) = endpoints.leadership();
+    if endpoints.watch.spared_failure().is_some() {
+        // The election is not told of this failure, but the gauge shows it.
+        Arc::make_mut(&mut leadership).app_healthy = Some(false);
+    }
+
     endpoints.metrics.set_dropped_lines(log::dropped_lines());
     endpoints.metrics.set_unready(endpoints.watch.unready().is_some());
     let text = endpoints.metrics.render(&leadership, now, endpoints.watch.last_tick());

@@ -1,20 +1,24 @@
-//! Simulates two or three sidecars in virtual time, and checks that their Service gets a working endpoint.
+//! Simulates two or three sidecars in virtual time, and checks that one working pod gets the traffic, and that the
+//! leader gives way neither too late nor too early.
 //!
-//! The configuration, the core, app detection, both state machines and the listed rows are the production code.
-//! `test-model` provides the backends, without network or clock faults. The rest is a small model:
+//! The configuration, the core, app detection, both state machines, the listed rows and the decision to make a former
+//! leader unready are the production code. `test-model` provides the backends, without network or clock faults. The
+//! rest is a small model:
 //!
 //! | module | contents |
 //! |---|---|
 //! | `setup`, `fault` | the installs and the faults that are combined |
 //! | `backend` | the Redis nodes or the Lease, and the core that talks to them |
 //! | `pod`, `kubelet`, `pod_object` | a pod's containers, their probes, and the pod as the API server stores it |
-//! | `sidecar`, `publisher` | the tasks of one process, in the order in which production calls them |
+//! | `sidecar`, `publisher`, `predecessors` | the tasks of one process, in the order in which production calls them |
 //! | `replica`, `world` | a pod with its kubelet and sidecar; the clock, the Service and the timeline |
-//! | `checker`, `bounds`, `limit` | the checks, which use the model's facts and never a sidecar's findings |
+//! | `past`, `trace`, `symptom` | the model's facts over time, which the checks use instead of a sidecar's findings |
+//! | `checker`, `causes`, `winner`, `overlap`, `rollouts` | the checks |
+//! | `verdict`, `bounds`, `limit` | their properties, the manual's times, and its exceptions |
 //! | `scenario`, `random`, `tests` | the enumerated and the seeded histories |
 //! | `predictions` | the outages that a cluster case compares with its measurements |
 //!
-//! Rollouts, the wrapper and the proxy are not simulated.
+//! The Deployment controller, the wrapper and the proxy are not simulated.
 
 mod setup;
 mod fault;
@@ -23,10 +27,19 @@ mod pod;
 mod kubelet;
 mod pod_object;
 mod publisher;
+mod predecessors;
 mod sidecar;
 mod replica;
 mod limit;
+mod verdict;
+mod symptom;
 mod bounds;
+mod trace;
+mod past;
+mod rollouts;
+mod causes;
+mod winner;
+mod overlap;
 mod checker;
 mod world;
 mod scenario;

@@ -32,7 +32,8 @@ pub(crate) struct Assessment {
     pub(crate) readiness: AppReadiness,
     /// The evidence of an outage. `auto_handover` uses it to tell whether this replica's app fails, and since when.
     pub(crate) finding: Finding,
-    /// The reason why the app cannot serve. The list of replicas, the status page and the metrics use it.
+    /// The reason why the app cannot serve. The list of replicas, the status page and the metrics show it, and a
+    /// replica with one campaigns last.
     pub(crate) unready_reason: UnreadyReason,
 }
 
@@ -45,6 +46,15 @@ pub(crate) enum UnreadyReason {
 }
 
 impl UnreadyReason {
+    /// Returns true if there is a reason, or `None` if the last one stays.
+    pub(crate) const fn is_unready(&self) -> Option<bool> {
+        match self {
+            Self::Keep => None,
+            Self::Clear => Some(false),
+            Self::Set(_) => Some(true),
+        }
+    }
+
     pub(crate) fn apply(self, reported: &mut Option<String>) {
         match self {
             Self::Keep => {}

@@ -76,6 +76,9 @@ impl Detector<'_> {
             is_healthy: self.monitor.watch.leadership().app_healthy == Some(true),
             has_unready_sidecar: pod.has_unready_sidecar(),
         });
+        if let Some(is_unready) = assessment.unready_reason.is_unready() {
+            self.monitor.observe(Observation::DetectedUnready(is_unready)).await;
+        }
         self.publish(assessment, replica.now);
     }
 

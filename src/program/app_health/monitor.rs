@@ -165,6 +165,7 @@ impl AppMonitor {
         let actions = machine.handle(observation, replica);
 
         self.watch.set_app_fault(machine.explanation(replica.now));
+        self.watch.set_spared_failure(machine.spared_failure());
         self.watch.update_unready(|unready| unready.checks = machine.unready(replica));
 
         if let (Some(gate), Some(token), Some(state)) = (&self.gate, replica.token, machine.app_state(replica.now)) {
@@ -182,6 +183,11 @@ impl AppMonitor {
             HealthEvent::NotHealthy { failure, failures, is_first_result } => {
                 let hint = (self.has_command && *is_first_result).then_some(CHECK_OF_COMMAND);
                 warn!(reason = %failure, output = failure.output, failures, hint, "app not healthy");
+            }
+            HealthEvent::NotHealthyInDrain { failure, failures } => {
+                let hint = "if the app has stopped working, move the lock with `redleader resign`";
+                let output = &failure.output;
+                warn!(reason = %failure, output, failures, hint, "app not healthy: keeping the lock during the drain");
             }
             HealthEvent::Starting(cause) => info!(token, reason = %cause, output = cause.output(), "app starting"),
             HealthEvent::NotServing(cause) => {

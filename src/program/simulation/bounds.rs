@@ -1,30 +1,33 @@
-//! The times that the manual allows a Service to lack a working endpoint.
+//! The manual's waits, and the times that it allows a Service to lack a working endpoint.
 //!
 //! The constants repeat the manual on purpose, so that a change of the product's own constants fails a check.
 
 use std::time::Duration;
 
-use super::fault::Fault;
 use super::limit::Limit;
 use super::pod::PodFacts;
-use super::pod_object::{ContainerState, Status, TERMINATION_GRACE};
+use super::pod_object::TERMINATION_GRACE;
 use super::publisher::PAUSE_AFTER_REJECTION;
 use super::setup::{Backend, Check, Setup};
+use super::symptom::Symptom;
 
-const fn seconds(count: u64) -> Duration {
+pub(super) const fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
 /// The allowance for the periods of detection, listings and the kubelet.
 pub(super) const MARGIN: Duration = seconds(5);
 /// `--app-ready-every` × `--app-ready-failures`.
-const TOLERANCE: Duration = seconds(3);
+pub(super) const TOLERANCE: Duration = seconds(3);
 /// The time that a probe of the model needs to fail.
-const PROBE_FAILS_AFTER: Duration = seconds(6);
-const UNREACHABLE_WAIT: Duration = seconds(15);
+pub(super) const PROBE_FAILS_AFTER: Duration = seconds(6);
+pub(super) const UNREACHABLE_WAIT: Duration = seconds(15);
 const MIN_READY_WAIT: Duration = seconds(30);
-const API_RECOVERY: Duration = seconds(60);
-const SUSPECT_FACTOR: u32 = 10;
+pub(super) const API_RECOVERY: Duration = seconds(60);
+pub(super) const SUSPECT_FACTOR: u32 = 10;
+pub(super) const SERVES_BEFORE_ROLLOUT: Duration = seconds(30);
+/// The time in which the probes and the sidecars notice that a fault has begun or ended.
+pub(super) const SETTLES_IN: Duration = seconds(10);
 
 /// The time for which a suspect has to lead until it is no longer one.
 pub(super) const CLEARED_AS_LEADER: Duration = seconds(150);
@@ -32,7 +35,12 @@ pub(super) const MAX_UNREACHABLE_HANDOVERS_PER_HOUR: usize = 30;
 
 /// Returns the time for which another leadership has to last until a suspect is no longer one.
 pub(super) fn cleared_as_standby(setup: Setup) -> Duration {
-    20 * setup.usable_grace().max(MIN_READY_WAIT)
+    20 * ready_wait(setup)
+}
+
+/// Returns the time that a leader's pod gets to become Ready.
+pub(super) fn ready_wait(setup: Setup) -> Duration {
+    setup.usable_grace().max(MIN_READY_WAIT)
 }
 
 /// The reason why the Service has no working endpoint, although a replica could provide one.
@@ -54,6 +62,8 @@ pub(super) enum Obstacle {
     Unreachable,
     /// The leader's pod is deleted, and its kubelet does not terminate it.
     Deleted,
+    /// The kubelet is stopping the leader's app.
+    Stopping,
 }
 
 /// The past events that lengthen a wait.
@@ -82,7 +92,7 @@ impl Obstacle {
     /// must be gone. This is the table of bounds.
     pub(super) fn bound(self, setup: Setup, history: History) -> Duration {
         let grace = setup.usable_grace();
-        let ready_wait = grace.max(MIN_READY_WAIT);
+        let ready_wait = ready_wait(setup);
         let is_probe_left_to_check = setup.backend == Backend::Lease && setup.check != Check::Off;
         let is_short = history.was_ready && !(is_probe_left_to_check && history.had_failing_probe);
         let usual_wait = if is_short { UNREACHABLE_WAIT } else { ready_wait };
@@ -104,12 +114,16 @@ impl Obstacle {
             Self::ProbeFailsDespiteCheck => lengthened(ready_wait),
             Self::Unreachable => lengthened(usual_wait),
             Self::Deleted => TERMINATION_GRACE + lengthened(usual_wait),
+            Self::Stopping => TERMINATION_GRACE,
         };
         time + MARGIN
     }
 
     /// Returns the obstacle of a leader that does not serve, or the limit because of which it may keep the lock.
     pub(super) fn of(leader: &PodFacts, setup: Setup) -> Result<Self, Limit> {
+        if leader.is_stopping() {
+            return Ok(Self::Stopping);
+        }
         if leader.is_draining() {
             return Err(Limit::Draining);
         }
@@ -147,40 +161,6 @@ impl Obstacle {
             Ok(Self::ProbeFailsDespiteCheck)
         } else {
             Ok(Self::Unreachable)
-        }
-    }
-}
-
-/// The sign of a failing app that is available to its sidecar.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Symptom {
-    /// A container or the port is missing.
-    Missing,
-    KubeletProbe,
-    OwnProbe,
-    Nothing,
-}
-
-impl Symptom {
-    fn of(pod: &PodFacts, setup: Setup) -> Self {
-        // The kubelet's result of a probe replaces the port.
-        let watches_port = !setup.reads_status() || !setup.has_probes;
-        if watches_port && !pod.is_port_open() {
-            return Self::Missing;
-        }
-        if !setup.reads_status() {
-            return if setup.has_probes && pod.has(Fault::AppUnready) { Self::OwnProbe } else { Self::Nothing };
-        }
-
-        let Status { app, second, .. } = pod.object.status;
-        if !pod.faults.reaches_api() {
-            Self::Nothing
-        } else if second == ContainerState::Stopped || app == ContainerState::Stopped && !pod.is_port_open() {
-            Self::Missing
-        } else if setup.has_probes && [app, second] != [ContainerState::Ready; 2] {
-            Self::KubeletProbe
-        } else {
-            Self::Nothing
         }
     }
 }

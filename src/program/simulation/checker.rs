@@ -3,105 +3,38 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use super::bounds::{self, CLEARED_AS_LEADER, History, MARGIN, MAX_UNREACHABLE_HANDOVERS_PER_HOUR, Obstacle};
+use super::bounds::{
+    self, CLEARED_AS_LEADER, History, MARGIN, MAX_UNREACHABLE_HANDOVERS_PER_HOUR, Obstacle, SETTLES_IN,
+};
 use super::fault::Fault;
 use super::limit::Limit;
+use super::past::{Past, Scene, Term};
 use super::pod::PodFacts;
-use super::pod_object::{PodObject, TERMINATION_GRACE};
+use super::pod_object::TERMINATION_GRACE;
 use super::publisher::{PAUSE_AFTER_REJECTION, REQUEST_TIMEOUT};
 use super::replica::Replica;
 use super::setup::{Backend, Check, Setup};
 use super::sidecar::Sidecar;
+use super::trace::Sample;
+use super::verdict::{Property, Verdict, Violation, ensure};
+use super::{causes, overlap, rollouts, winner};
 use crate::clock::Moment;
-use redleader_core::reply::Token;
 
-/// The time in which the probes and the sidecars notice that a fault has ended.
-const SETTLES_IN: Duration = Duration::from_secs(10);
 /// The time from which an outage that a limit allows is counted as an occurrence of that limit.
 const NOTABLE_OUTAGE: Duration = Duration::from_secs(30);
 /// The shortest time in which a leader can find that its pod is unreadable: 5 s until the GET, and its timeout.
 const FIRST_CONFIRMATION: Duration = Duration::from_secs(6).saturating_add(REQUEST_TIMEOUT);
 
-/// The property that a history has violated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Property {
-    OneLeader,
-    /// If some replica would give the Service a working endpoint, the Service gets one in time.
-    Serves,
-    /// A healthy leader that begins to drain keeps the lock until its app exits.
-    DrainKeepsLock,
-    /// Without a fault, the lock stays.
-    LockStays,
-    /// Without a fault, `resign` moves the lock to a standby that is not suspect.
-    ResignMoves,
-    /// Handovers with the cause `unreachable` are rare.
-    HandoverRate,
-    /// A leader reports itself unready if its pod lacks a label or condition, and not while it serves.
-    Reports,
-}
-
-#[derive(Debug)]
-pub(super) struct Violation {
-    pub(super) property: Property,
-    pub(super) text: String,
-}
-
-pub(super) type Verdict = Result<(), Violation>;
-
-pub(super) fn ensure(holds: bool, property: Property, text: impl FnOnce() -> String) -> Verdict {
-    if holds { Ok(()) } else { Err(Violation { property, text: text() }) }
-}
-
-/// The past of one replica.
-#[derive(Clone, Copy, Debug, Default)]
-struct Past {
-    /// True from a handover as an unreachable leader until the manual's rules must have ended the suspicion.
-    may_be_suspect: bool,
-    /// True from such a handover until those rules can first have ended it.
-    must_be_suspect: bool,
-    /// The number of such handovers since it was last in the Service, or another replica led.
-    handovers_in_a_row: u32,
-    disturbed_at: Moment,
-    lacked_api_at: Option<Moment>,
-}
-
-/// One leadership.
-#[derive(Clone, Copy, Debug)]
-struct Term {
-    replica: usize,
-    token: Token,
-    elected_at: Moment,
-    was_healthy: bool,
-    was_ready: bool,
-    had_failing_probe: bool,
-    /// True if the pod has shown this leadership in its label or condition.
-    was_published: bool,
-    object: PodObject,
-    /// The time of the last change of `object`.
-    changed_at: Moment,
-    /// The last time at which the leader drained, or the pod had the labels and the condition that the Service needs.
-    complete_at: Moment,
-    /// The first time at which the leader could see that its pod is deleted.
-    deleted_at: Option<Moment>,
-    /// The last time at which the leader reported itself unready.
-    reported_at: Option<Moment>,
-    /// True from the start of a drain that found the leader healthy, until its app exits or another fault ends it.
-    is_protected: bool,
-    /// True if the leader serves without a fault, or did so until only the API server became unavailable.
-    is_settled: bool,
-    is_resigning: bool,
-}
-
 pub(super) struct Checker {
     setup: Setup,
     pasts: Vec<Past>,
     term: Option<Term>,
+    last_leader: Option<usize>,
     /// The time of the last election or step-down.
     turned_at: Moment,
     faults_changed_at: Moment,
-    /// The last time at which the Service had a working endpoint, and at which it had none.
+    /// The last time at which the Service had a working endpoint.
     served_at: Moment,
-    unserved_at: Moment,
     /// The number of leaderships that have begun since the faults changed, or the Service was served.
     turns: usize,
     unreachable_handovers: VecDeque<Moment>,
@@ -115,10 +48,10 @@ impl Checker {
             setup,
             pasts: vec![Past::default(); setup.replicas],
             term: None,
+            last_leader: None,
             turned_at: now,
             faults_changed_at: now,
             served_at: now,
-            unserved_at: now,
             turns: 0,
             unreachable_handovers: VecDeque::new(),
             limits: BTreeSet::new(),
@@ -132,13 +65,18 @@ impl Checker {
 
     /// Forgets what only the replica's previous process knew.
     pub(super) fn note_start(&mut self, replica: usize) {
-        self.pasts[replica].may_be_suspect = false;
-        self.pasts[replica].must_be_suspect = false;
-        self.pasts[replica].handovers_in_a_row = 0;
+        let Past { disturbed_at, lacked_api_at, .. } = self.pasts[replica];
+        self.pasts[replica] = Past { disturbed_at, lacked_api_at, ..Past::default() };
+
+        // The process that led is gone, even if no tick has passed since.
+        self.note_resign_of(replica);
     }
 
-    pub(super) const fn note_resign(&mut self) {
-        if let Some(term) = &mut self.term {
+    /// Excuses the end of this replica's leadership, if it has one.
+    pub(super) const fn note_resign_of(&mut self, replica: usize) {
+        if let Some(term) = &mut self.term
+            && term.replica == replica
+        {
             term.is_resigning = true;
         }
     }
@@ -147,6 +85,7 @@ impl Checker {
         self.pasts[replica].may_be_suspect = true;
         self.pasts[replica].must_be_suspect = true;
         self.pasts[replica].handovers_in_a_row += 1;
+        self.pasts[replica].was_unreachable = true;
 
         self.unreachable_handovers.retain(|at| now.since(*at) < Duration::from_hours(1));
         self.unreachable_handovers.push_back(now);
@@ -166,11 +105,8 @@ impl Checker {
 
     /// Returns true if no replica has had a fault for so long that all must have published their roles.
     pub(super) fn is_quiet(&self, now: Moment) -> bool {
-        self.undisturbed_for(now) >= PAUSE_AFTER_REJECTION + SETTLES_IN && self.served_at == now
-    }
-
-    fn undisturbed_for(&self, now: Moment) -> Duration {
-        self.pasts.iter().map(|past| now.since(past.disturbed_at)).min().unwrap()
+        let has_recovered = |past: &Past| now.since(past.disturbed_at) >= PAUSE_AFTER_REJECTION + SETTLES_IN;
+        self.pasts.iter().all(has_recovered) && self.served_at == now
     }
 
     /// Checks the state at the end of a tick.
@@ -182,6 +118,8 @@ impl Checker {
             if !replica.pod.faults.reaches_api() {
                 past.lacked_api_at = Some(now);
             }
+            past.trace.record(replica.pod);
+            past.may_have_entered |= replica.pod.object.is_endpoint(self.setup);
         }
 
         self.follow_leader(replicas, now)?;
@@ -189,11 +127,13 @@ impl Checker {
             self.served_at = now;
             self.turns = 0;
         } else {
-            self.unserved_at = now;
             self.check_outage(replicas, now)?;
         }
 
         let Some(term) = self.term else { return Ok(()) };
+        let scene = Scene { setup: self.setup, replicas, pasts: &self.pasts, term: &term, now };
+        self.limits.extend(overlap::check(scene, self.faults_changed_at)?);
+        self.limits.extend(rollouts::check(scene)?);
         self.check_report(&term, &replicas[term.replica], now)
     }
 
@@ -204,39 +144,59 @@ impl Checker {
 
         if let Some(ended) = self.term.take_if(|term| leader != Some((term.replica, term.token))) {
             self.turned_at = now;
-            self.check_step_down(&ended, &replicas[ended.replica].pod, now)?;
+            self.check_step_down(&ended, replicas, now)?;
         }
 
         let Some((replica, token)) = leader else { return Ok(()) };
         let pod = &replicas[replica].pod;
-        if self.term.is_none() {
-            self.turned_at = now;
-            self.turns += 1;
-        }
-        let mut term = self.term.unwrap_or(Term {
-            replica,
-            token,
-            elected_at: now,
-            was_healthy: false,
-            was_ready: false,
-            had_failing_probe: false,
-            was_published: false,
-            object: pod.object,
-            changed_at: now,
-            complete_at: now,
-            deleted_at: None,
-            reported_at: None,
-            is_protected: false,
-            is_settled: false,
-            is_resigning: false,
-        });
+        let mut term = match self.term {
+            Some(term) => term,
+            None => self.begin_term(Term::new(replica, token, pod.object, now), replicas)?,
+        };
         if replicas[replica].sidecar.as_ref().and_then(Sidecar::unready).is_some() {
             term.reported_at = Some(now);
         }
         self.update_term(&mut term, pod, now);
         self.update_suspects(&term, pod, now);
+        self.update_knowledge(&term, pod, now);
+
+        term.must_be_suspect = self.pasts[replica].must_be_suspect;
+        let endpoints = replicas.iter().filter(|replica| replica.pod.object.is_endpoint(self.setup));
+        if !pod.object.is_endpoint(self.setup) || endpoints.count() == 1 {
+            term.exclusive_at = now;
+        }
         self.term = Some(term);
         Ok(())
+    }
+
+    fn begin_term(&mut self, term: Term, replicas: &[Replica]) -> Result<Term, Violation> {
+        let now = term.elected_at;
+        self.turned_at = now;
+        self.turns += 1;
+        if self.last_leader.replace(term.replica) == Some(term.replica) {
+            self.pasts[term.replica].returned_at = Some(now);
+        }
+
+        let scene = Scene { setup: self.setup, replicas, pasts: &self.pasts, term: &term, now };
+        self.limits.extend(winner::check(scene)?);
+        Ok(term)
+    }
+
+    /// Records what each process must have noticed of this leadership.
+    fn update_knowledge(&mut self, term: &Term, pod: &PodFacts, now: Moment) {
+        self.pasts[term.replica].has_entered |= term.was_healthy;
+        if now.since(term.elected_at) < self.setup.ttl() {
+            return;
+        }
+
+        let is_on_redis = self.setup.backend == Backend::Redis;
+        let sees_lock =
+            |sample: &Sample| !sample.pod.has(Fault::SidecarDies) && (is_on_redis || sample.pod.faults.reaches_api());
+        for past in &mut self.pasts {
+            if !past.seen_leaders.contains(&pod.name) && past.trace.always(self.setup.ttl(), sees_lock) {
+                past.seen_leaders.insert(pod.name);
+            }
+        }
     }
 
     fn update_term(&self, term: &mut Term, pod: &PodFacts, now: Moment) {
@@ -293,11 +253,12 @@ impl Checker {
         }
     }
 
-    fn check_step_down(&mut self, term: &Term, pod: &PodFacts, now: Moment) -> Verdict {
+    fn check_step_down(&mut self, term: &Term, replicas: &[Replica], now: Moment) -> Verdict {
         if term.is_resigning {
             return Ok(());
         }
 
+        let pod = &replicas[term.replica].pod;
         let is_still_working = pod.app_runs() && !pod.has(Fault::SidecarDies);
         if term.is_protected && pod.is_draining() && is_still_working {
             ensure(self.setup.check == Check::File, Property::DrainKeepsLock, || {
@@ -306,8 +267,9 @@ impl Checker {
             self.limits.insert(Limit::FileCheck);
         }
 
-        let has_recovered = self.undisturbed_for(now).min(now.since(self.unserved_at)) >= SETTLES_IN;
-        ensure(!has_recovered, Property::LockStays, || format!("{} has lost the lock without a fault", pod.name))
+        let scene = Scene { setup: self.setup, replicas, pasts: &self.pasts, term, now };
+        self.limits.extend(causes::check(scene)?);
+        Ok(())
     }
 
     fn check_outage(&mut self, replicas: &[Replica], now: Moment) -> Verdict {
@@ -349,7 +311,9 @@ impl Checker {
             return Ok(());
         }
 
-        // Each replica may need one turn to find out that it does not serve.
+        if self.turns > 1 {
+            self.limits.insert(Limit::OneTurnEach);
+        }
         ensure(self.turns <= replicas.len(), Property::Serves, || {
             format!("{name} would serve, but {} other leaderships have begun", self.turns)
         })
@@ -386,6 +350,15 @@ impl Checker {
             let reason = sidecar.unready();
             return ensure(reason.is_none(), Property::Reports, || {
                 format!("{} serves, but reports {reason:?}", pod.name)
+            });
+        }
+
+        let trace = &self.pasts[term.replica].trace;
+        let is_draining = trace.always(SETTLES_IN, |sample| sample.pod.is_draining());
+        if is_draining && !trace.always(TERMINATION_GRACE, Sample::is_known_deleted) {
+            let reason = sidecar.unready();
+            return ensure(reason.is_none(), Property::Reports, || {
+                format!("{} drains, but reports {reason:?}", pod.name)
             });
         }
 

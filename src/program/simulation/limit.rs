@@ -4,7 +4,7 @@
 pub(super) enum Limit {
     /// The app fails while its pod stays in the Service, and no probe or check notices.
     Unobserved,
-    /// A leader that drains keeps the lock, because its app may still be working.
+    /// A leader that is drained by hand keeps the lock, because its app may still be working.
     Draining,
     /// Without the selector, a leader does not notice that its pod is not in the Service.
     NoSelector,
@@ -24,10 +24,24 @@ pub(super) enum Limit {
     ReportGap,
     /// A deleted pod reports nothing within its termination grace period.
     Terminating,
+    /// A standby cannot know of some faults before it has led, so each replica may need one turn.
+    OneTurnEach,
+    /// A standby whose health check passes campaigns as usual, although its app's port is closed.
+    CheckOverrulesPort,
+    /// Without the condition, only its own kubelet takes a gated former leader out of the Service.
+    NoCondition,
+    /// The same holds if the successor cannot patch that pod.
+    PatchFails,
+    /// The same holds if the successor has not seen that pod lead.
+    UnseenPredecessor,
+    /// Two revisions take turns while neither has a ready standby of its own.
+    RevisionsTakeTurns,
+    /// No rollout hands over to a revision that has not entered the Service, or has not taken the lock.
+    SkippedRevision,
 }
 
 impl Limit {
-    pub(super) const ALL: [Self; 11] = [
+    pub(super) const ALL: [Self; 18] = [
         Self::Unobserved,
         Self::Draining,
         Self::NoSelector,
@@ -39,6 +53,13 @@ impl Limit {
         Self::SuspectGoesLast,
         Self::ReportGap,
         Self::Terminating,
+        Self::OneTurnEach,
+        Self::CheckOverrulesPort,
+        Self::NoCondition,
+        Self::PatchFails,
+        Self::UnseenPredecessor,
+        Self::RevisionsTakeTurns,
+        Self::SkippedRevision,
     ];
 
     /// Returns the page and the heading under which the manual states the limit.
@@ -53,7 +74,13 @@ impl Limit {
             Self::Terminating => ("docs/reference/metrics.md", "Unready replicas"),
             Self::ReportGap => ("SPECIFICATION.md", "Reports of an unreachable leader"),
             Self::OwnProbeOnLease => ("docs/guides/app-failures.md", "Handover to a ready standby"),
-            Self::FileCheck => ("docs/guides/app-failures.md", "Health check"),
+            Self::FileCheck | Self::CheckOverrulesPort => ("docs/guides/app-failures.md", "Health check"),
+            Self::OneTurnEach => ("SPECIFICATION.md", "Unfit and suspect replicas"),
+            Self::NoCondition | Self::PatchFails | Self::UnseenPredecessor => {
+                ("docs/guides/modes.md", "When a kubelet stalls")
+            }
+            Self::RevisionsTakeTurns => ("SPECIFICATION.md", "Handovers in a rollout"),
+            Self::SkippedRevision => ("docs/guides/unreachable-leader.md", "Rollouts whose pods never become Ready"),
         }
     }
 }

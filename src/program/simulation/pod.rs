@@ -1,5 +1,6 @@
 //! The facts about one pod, which its sidecar may or may not find out.
 
+use std::fmt;
 use std::time::Duration;
 
 use super::fault::{Fault, Faults};
@@ -17,16 +18,28 @@ pub(super) enum AppPhase {
         until: Moment,
     },
     Running,
-    /// The app has received SIGTERM. It has closed its port, and works on.
+    /// The app has received SIGTERM, and works on.
     Stopping {
         until: Moment,
+        keeps_port: bool,
     },
     Exited,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct PodName(pub(super) usize);
+
+impl fmt::Display for PodName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "pod-{}", self.0)
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
 pub(super) struct PodFacts {
-    pub(super) name: String,
+    pub(super) name: PodName,
+    /// The number of rollouts before the pod's revision.
+    pub(super) revision: usize,
     pub(super) kubernetes_node: usize,
     pub(super) faults: Faults,
     pub(super) app: AppPhase,
@@ -34,9 +47,9 @@ pub(super) struct PodFacts {
 }
 
 impl PodFacts {
-    pub(super) fn new(name: String, kubernetes_node: usize, now: Moment) -> Self {
+    pub(super) fn new(name: PodName, revision: usize, kubernetes_node: usize, now: Moment) -> Self {
         let app = AppPhase::Starting { until: now + APP_START };
-        Self { name, kubernetes_node, faults: Faults::default(), app, object: PodObject::default() }
+        Self { name, revision, kubernetes_node, faults: Faults::default(), app, object: PodObject::default() }
     }
 
     pub(super) const fn has(&self, fault: Fault) -> bool {
@@ -48,7 +61,8 @@ impl PodFacts {
     }
 
     pub(super) const fn is_port_open(&self) -> bool {
-        matches!(self.app, AppPhase::Running) && !self.has(Fault::AppCrashes) && !self.has(Fault::AppClosesPort)
+        let listens = matches!(self.app, AppPhase::Running | AppPhase::Stopping { keeps_port: true, .. });
+        listens && !self.has(Fault::AppCrashes) && !self.has(Fault::AppClosesPort)
     }
 
     pub(super) const fn passes_probe(&self) -> bool {
@@ -71,7 +85,12 @@ impl PodFacts {
 
     /// Returns true if `drain` has run, by hand or as the `preStop` hook.
     pub(super) const fn is_draining(&self) -> bool {
-        self.has(Fault::Drained) || matches!(self.app, AppPhase::Stopping { .. } | AppPhase::Exited)
+        self.has(Fault::Drained) || self.is_stopping()
+    }
+
+    /// Returns true if the kubelet has begun to terminate the pod.
+    pub(super) const fn is_stopping(&self) -> bool {
+        matches!(self.app, AppPhase::Stopping { .. } | AppPhase::Exited)
     }
 
     /// Returns true if the pod has no fault, and neither starts nor stops.

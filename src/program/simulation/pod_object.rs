@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::setup::{APP_PORT, Mode, Setup};
+use super::setup::{APP_PORT, Mode, SIDECAR_PORT, Setup};
 use crate::program::kubernetes::pod::Pod;
 use redleader_core::reply::Token;
 
@@ -31,13 +31,20 @@ impl Status {
     pub(super) fn has_failing_probe(self) -> bool {
         [self.app, self.second].contains(&ContainerState::Unready)
     }
+
+    /// Returns true if a container does not run. An open port shows that the app has restarted since this status.
+    pub(super) fn has_stopped_container(self, is_port_open: bool) -> bool {
+        self.second == ContainerState::Stopped || self.app == ContainerState::Stopped && !is_port_open
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct PodObject {
     pub(super) lacks_app_label: bool,
-    /// The token of the leadership that the role label shows, or the condition in mode `gate`.
+    /// The token of the leadership that the role label and the condition show.
     pub(super) published: Option<Token>,
+    /// True once a patch has succeeded. Until then, the pod has neither.
+    pub(super) has_role: bool,
     pub(super) status: Status,
     pub(super) is_deleted: bool,
 }
@@ -60,10 +67,15 @@ impl PodObject {
         let Status { app, second, mesh, is_ready } = self.status;
         let mut conditions = vec![json!({"type": "Ready", "status": if is_ready { "True" } else { "False" }})];
         let mut metadata = json!({"labels": {}});
+        let path = if setup.mode == Mode::Label { "/routez" } else { "/readyz" };
+        let own_probe = json!({"httpGet": {"path": path, "port": SIDECAR_PORT}});
         let mut spec = json!({
             "nodeName": format!("node-{kubernetes_node}"),
             "restartPolicy": "Always",
-            "initContainers": [{"name": "mesh", "restartPolicy": "Always"}],
+            "initContainers": [
+                {"name": "redleader", "restartPolicy": "Always", "readinessProbe": own_probe},
+                {"name": "mesh", "restartPolicy": "Always"},
+            ],
             "containers": [
                 {"name": "app", "ports": [{"containerPort": APP_PORT}], "readinessProbe": probe},
                 {"name": "second", "readinessProbe": probe},
@@ -80,11 +92,15 @@ impl PodObject {
 
         if setup.mode == Mode::Gate {
             spec["readinessGates"] = json!([{"conditionType": "redleader.dev/leader"}]);
-            conditions.extend(self.published.map(|token| {
-                let message = format!("leads with token {token}");
-                json!({"type": "redleader.dev/leader", "status": "True", "message": message})
-            }));
-        } else if let Some(token) = self.published {
+        }
+        if setup.publishes_condition() && self.has_role {
+            let status = if self.published.is_some() { "True" } else { "False" };
+            let message = self.published.map(|token| format!("leads with token {token}"));
+            conditions.push(json!({"type": "redleader.dev/leader", "status": status, "message": message}));
+        }
+        if setup.publishes_label()
+            && let Some(token) = self.published
+        {
             metadata["labels"]["redleader.dev/role"] = json!("leader");
             metadata["annotations"] = json!({"redleader.dev/token": token.to_string()});
         }

@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use super::checker::Verdict;
 use super::fault::Fault;
 use super::scenario::warm_up;
 use super::setup::{Backend, Check, Mode, Setup};
+use super::verdict::Verdict;
 use super::world::World;
 use test_model::figures::setting;
 

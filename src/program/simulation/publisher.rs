@@ -1,4 +1,4 @@
-//! A model of the publisher of the role label or, in mode `gate`, of the condition.
+//! A model of the publishers of the role label and of the condition, which succeed and fail together.
 
 use std::time::Duration;
 
@@ -58,6 +58,7 @@ impl Publisher {
 
     fn apply(&mut self, pod: &mut PodFacts) {
         pod.object.published = self.desired;
+        pod.object.has_role = true;
         self.may_be_labelled = self.desired.is_some();
         self.reply.record(self.desired, &Ok(()));
         self.patch_at = None;

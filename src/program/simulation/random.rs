@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::checker::Verdict;
 use super::fault::Fault;
-use super::replica::STOP_TIMES;
-use super::scenario::{Outcome, recover, warm_up};
+use super::replica::Shutdown;
+use super::scenario::{DEFECTS, Outcome, recover, warm_up};
 use super::setup::{SHORT_GRACE, Setup, USUAL_GRACE};
+use super::verdict::Verdict;
 use super::world::World;
 use test_model::rng::Rng64;
 
@@ -20,6 +20,8 @@ pub(super) fn history(seed: u64) -> Outcome {
     let setup = Setup {
         // Most rules need the selector.
         has_selector: picked.has_selector || rng.permille(500),
+        adds_condition: rng.permille(700),
+        adds_revision: rng.permille(700),
         replicas: rng.pick(&[2, 3]),
         has_priorities: rng.permille(500),
         app_grace: rng.pick(&[USUAL_GRACE, SHORT_GRACE]),
@@ -30,6 +32,11 @@ pub(super) fn history(seed: u64) -> Outcome {
 
 fn play(world: &mut World<'_>) -> Verdict {
     warm_up(world)?;
+
+    // A replica that has led before must not rely on anything from that leadership.
+    if world.rng.permille(300) {
+        world.resign()?;
+    }
 
     for _ in 0..world.rng.between(1, 12) {
         step(world)?;
@@ -46,14 +53,20 @@ fn step(world: &mut World<'_>) -> Verdict {
     let target = if world.rng.permille(500) { world.leader().unwrap_or(any) } else { any };
     let fault = world.rng.pick(&Fault::ALL);
 
+    if world.setup.has_revision() && world.rng.permille(200) {
+        let defect = world.rng.pick(&DEFECTS);
+        world.roll_out(defect);
+        return Ok(());
+    }
+
     match world.rng.between(1, 100) {
         1..=50 => world.set_fault(target, fault, true),
         51..=56 => (0..count).for_each(|at| world.set_fault(at, fault, true)),
         57..=76 => end_one_fault(world, any),
         77..=81 => world.heal(),
         82..=88 => {
-            let stop_time = world.rng.pick(&STOP_TIMES);
-            world.delete(target, stop_time);
+            let shutdown = world.rng.pick(&Shutdown::ALL);
+            world.delete(target, shutdown);
         }
         89..=95 => world.resign()?,
         _ => {

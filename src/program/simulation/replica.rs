@@ -12,21 +12,37 @@ use crate::clock::Moment;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
 
-/// The time for which an app works on after SIGTERM. The kubelet kills the slower one.
-pub(super) const STOP_TIMES: [Duration; 2] = [Duration::from_secs(20), Duration::from_mins(5)];
+/// The behaviour of an app after SIGTERM.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Shutdown {
+    /// It closes its port, and works on for 20 s.
+    Graceful,
+    /// It closes its port, and works on until the kubelet kills it.
+    Slow,
+    /// It answers requests until the kubelet kills it.
+    Ignored,
+}
+
+impl Shutdown {
+    pub(super) const ALL: [Self; 3] = [Self::Graceful, Self::Slow, Self::Ignored];
+
+    fn begin(self, now: Moment) -> AppPhase {
+        let takes = if self == Self::Graceful { Duration::from_secs(20) } else { TERMINATION_GRACE };
+        AppPhase::Stopping { until: now + takes, keeps_port: self == Self::Ignored }
+    }
+}
 
 pub(super) struct Replica {
     pub(super) pod: PodFacts,
     /// The process, unless it has been killed.
     pub(super) sidecar: Option<Sidecar>,
     kubelet: Kubelet,
-    /// The time that the app needs to stop, once the pod is deleted.
-    pub(super) stop_time: Duration,
+    pub(super) shutdown: Shutdown,
 }
 
 impl Replica {
     pub(super) fn new(pod: PodFacts) -> Self {
-        Self { pod, sidecar: None, kubelet: Kubelet::default(), stop_time: Duration::ZERO }
+        Self { pod, sidecar: None, kubelet: Kubelet::default(), shutdown: Shutdown::Graceful }
     }
 
     /// Returns the token of the replica's leadership, unless that has begun to end.
@@ -42,8 +58,12 @@ impl Replica {
 
     /// Returns true if the pod's containers have all exited.
     pub(super) fn has_terminated(&self) -> bool {
-        let holds_lock = self.sidecar.as_ref().is_some_and(|sidecar| sidecar.election.leadership.belief.is_some());
-        self.pod.app == AppPhase::Exited && !holds_lock
+        self.pod.app == AppPhase::Exited && !self.holds_lock()
+    }
+
+    /// Returns true if the replica leads, or has stepped down and not released the lock yet.
+    pub(super) fn holds_lock(&self) -> bool {
+        self.sidecar.as_ref().is_some_and(|sidecar| sidecar.election.leadership.belief.is_some())
     }
 
     /// Advances the app, the kubelet and the sidecar's observers. Returns true if the app has entered another phase.
@@ -71,11 +91,11 @@ impl Replica {
         let is_terminated_by_kubelet = self.pod.object.is_deleted && self.pod.faults.has_kubelet();
         match self.pod.app {
             AppPhase::Starting { .. } | AppPhase::Running if is_terminated_by_kubelet => {
-                self.pod.app = AppPhase::Stopping { until: now + self.stop_time.min(TERMINATION_GRACE) };
+                self.pod.app = self.shutdown.begin(now);
             }
             AppPhase::Starting { until } if now >= until => self.pod.app = AppPhase::Running,
             // The kubelet sends SIGTERM to a native sidecar after the app has exited.
-            AppPhase::Stopping { until } if now >= until => {
+            AppPhase::Stopping { until, .. } if now >= until => {
                 self.pod.app = AppPhase::Exited;
                 self.send(&Request::Shutdown, now);
             }

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::checker::{Property, Verdict, Violation, ensure};
+use super::bounds::SERVES_BEFORE_ROLLOUT;
 use super::fault::Fault;
 use super::limit::Limit;
-use super::replica::STOP_TIMES;
+use super::replica::Shutdown;
 use super::setup::{Check, SHORT_GRACE, Setup};
+use super::verdict::{Property, Verdict, Violation, ensure};
 use super::world::World;
 use crate::program::config::Config;
 
@@ -15,7 +16,34 @@ use crate::program::config::Config;
 const FAULT_LASTS: Duration = Duration::from_secs(100);
 /// The duration of a fault that follows the traffic, which just outlasts an unreachable leader's wait.
 const FLAP_LASTS: Duration = Duration::from_secs(22);
+/// The duration of a fault that is over before any wait.
+const BLIP_LASTS: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_hours(1);
+/// The longest time for which a revision that does not serve can keep the lock: the tenfold wait of a suspect.
+const LONGEST_TURN: Duration = Duration::from_mins(12);
+/// The leaderships that can serve after the last fault of a rollout: the one that it left, the old and the new one.
+const MAX_TURNS_IN_ROLLOUT: usize = 3;
+
+/// The faults that keep a pod from showing its role.
+const API_FAULTS: [Fault; 4] = [Fault::PatchesRejected, Fault::PatchesTimeOut, Fault::PodLosesApi, Fault::ApiOutage];
+/// The faults that a whole revision can have: its app crashes or fails, or its pods never become Ready.
+pub(super) const DEFECTS: [Option<Fault>; 4] =
+    [None, Some(Fault::AppCrashes), Some(Fault::AppUnready), Some(Fault::GateClosed)];
+
+/// The event that ends a leadership.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Ending {
+    Resign,
+    SidecarDies,
+}
+
+/// The fault during a rollout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Disturbance {
+    Nothing,
+    InOldLeader(Fault),
+    InNewPod(Fault),
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scenario {
@@ -25,8 +53,16 @@ pub(super) enum Scenario {
     InSuccessor(Fault),
     /// All pods have the fault, and then the leader's sidecar dies.
     InAll(Fault),
-    /// The leader's pod is deleted, and its app needs this long to stop.
-    Deletion(Duration),
+    /// The same, after a `resign`, so that the successor has led before.
+    InAllAfterResign(Fault),
+    /// The leader has each fault three times, and only briefly.
+    Blips,
+    /// The leader's kubelet stops, and then its leadership ends.
+    StalledKubelet(Ending),
+    /// The leader's pod is deleted, with an app grace that is shorter than its termination.
+    Deletion(Shutdown),
+    /// Two pods of a new revision replace the standbys. The revision has the defect for good.
+    Rollout { defect: Option<Fault>, disturbance: Disturbance },
     /// For an hour, each pod has the fault whenever it gets traffic.
     FollowsTraffic(Fault),
     /// For an hour, no pod is Ready, with a short app grace.
@@ -36,7 +72,7 @@ pub(super) enum Scenario {
 impl Scenario {
     /// Returns the scenarios of a setup.
     pub(super) fn all(setup: Setup) -> Vec<Self> {
-        let mut all = Vec::from_iter(STOP_TIMES.map(Self::Deletion));
+        let mut all = Vec::from_iter(Shutdown::ALL.map(Self::Deletion));
         if setup.check == Check::File {
             // Until the app stops, this check has the same results as that of a dependency.
             return all;
@@ -46,9 +82,39 @@ impl Scenario {
             all.extend([Self::InLeader(fault), Self::InSuccessor(fault), Self::InAll(fault)]);
         }
 
+        all.extend(API_FAULTS.map(Self::InAllAfterResign));
+        all.extend([Self::Blips, Self::StalledKubelet(Ending::Resign), Self::StalledKubelet(Ending::SidecarDies)]);
+
+        // The chart sets the selector exactly if the sidecar reads its pod.
+        if setup.allows_revision() && setup.has_selector == setup.reads_status() {
+            all.extend(Self::rollouts(setup));
+        }
+
         // Only the selector causes the handovers that these count.
         if setup.has_selector && setup.has_probes {
             all.extend([Self::FollowsTraffic(Fault::MeshUnready), Self::NeverReady]);
+        }
+        all
+    }
+
+    fn rollouts(setup: Setup) -> Vec<Self> {
+        let mut all = Vec::new();
+        for defect in DEFECTS {
+            // No rule protects from a defect that nothing shows. The seeds have those.
+            let is_hidden = defect == Some(Fault::AppUnready) && !setup.has_probes && setup.check != Check::App
+                || defect == Some(Fault::GateClosed) && !setup.has_selector;
+            if is_hidden {
+                continue;
+            }
+
+            let mut disturbances = vec![Disturbance::Nothing];
+            disturbances.extend(Fault::ALL.map(Disturbance::InOldLeader));
+            // A pod whose app fails anyway gets no lock from a rollout, whatever else it has.
+            if matches!(defect, None | Some(Fault::GateClosed)) {
+                let faults = Fault::ALL.into_iter().filter(|fault| Some(*fault) != defect);
+                disturbances.extend(faults.map(Disturbance::InNewPod));
+            }
+            all.extend(disturbances.into_iter().map(|disturbance| Self::Rollout { defect, disturbance }));
         }
         all
     }
@@ -57,8 +123,14 @@ impl Scenario {
     pub(super) const fn adapt(self, setup: Setup) -> Setup {
         match self {
             Self::InSuccessor(_) => Setup { replicas: 3, has_priorities: true, ..setup },
-            Self::NeverReady => Setup { app_grace: SHORT_GRACE, ..setup },
-            Self::InLeader(_) | Self::InAll(_) | Self::Deletion(_) | Self::FollowsTraffic(_) => setup,
+            Self::NeverReady | Self::Deletion(_) => Setup { app_grace: SHORT_GRACE, ..setup },
+            Self::Rollout { .. } => Setup { replicas: 3, adds_revision: true, ..setup },
+            Self::InLeader(_)
+            | Self::InAll(_)
+            | Self::InAllAfterResign(_)
+            | Self::Blips
+            | Self::StalledKubelet(_)
+            | Self::FollowsTraffic(_) => setup,
         }
     }
 
@@ -79,10 +151,24 @@ impl Scenario {
                 (0..count).for_each(|at| world.set_fault(at, fault, true));
                 kill_after_a_while(world, leader)?;
             }
-            Self::Deletion(stop_time) => {
-                world.delete(leader, stop_time);
+            Self::InAllAfterResign(fault) => {
+                world.resign()?;
+                return Self::InAll(fault).play(world);
+            }
+            Self::Blips => blips(world)?,
+            Self::StalledKubelet(ending) => {
+                world.set_fault(leader, Fault::KubeletStops, true);
+                match ending {
+                    Ending::Resign => world.resign()?,
+                    Ending::SidecarDies => world.set_fault(leader, Fault::SidecarDies, true),
+                }
                 world.run(FAULT_LASTS)?;
             }
+            Self::Deletion(shutdown) => {
+                world.delete(leader, shutdown);
+                world.run(FAULT_LASTS)?;
+            }
+            Self::Rollout { defect, disturbance } => return rollout(world, leader, defect, disturbance),
             Self::FollowsTraffic(fault) => {
                 world.follow_traffic(fault, FLAP_LASTS);
                 world.run(HOUR)?;
@@ -108,6 +194,49 @@ fn kill_after_a_while(world: &mut World<'_>, leader: usize) -> Verdict {
     world.run(Duration::from_secs(10))?;
     world.set_fault(leader, Fault::SidecarDies, true);
     world.run(FAULT_LASTS)
+}
+
+fn blips(world: &mut World<'_>) -> Verdict {
+    for fault in Fault::ALL.into_iter().filter(|fault| *fault != Fault::SidecarDies) {
+        for _ in 0..3 {
+            let Some(leader) = world.leader() else { return Ok(()) };
+            world.set_fault(leader, fault, true);
+            world.run(BLIP_LASTS)?;
+            world.set_fault(leader, fault, false);
+            world.run(4 * BLIP_LASTS)?;
+        }
+    }
+    Ok(())
+}
+
+/// Plays a rollout, and checks that the lock comes to rest. The checker has the bounds of each step.
+fn rollout(world: &mut World<'_>, leader: usize, defect: Option<Fault>, disturbance: Disturbance) -> Verdict {
+    world.roll_out(defect);
+    let disturbed = match disturbance {
+        Disturbance::Nothing => None,
+        Disturbance::InOldLeader(fault) => Some((leader, fault)),
+        Disturbance::InNewPod(fault) => Some((usize::from(leader == 0), fault)),
+    };
+
+    if let Some((at, fault)) = disturbed {
+        world.run(Duration::from_secs(10))?;
+        world.set_fault(at, fault, true);
+        world.run(FAULT_LASTS)?;
+        world.set_fault(at, fault, false);
+    }
+
+    // A leadership that has served for this long has outlasted every wait of a rollout.
+    let rest = 2 * SERVES_BEFORE_ROLLOUT;
+    for _ in 0..MAX_TURNS_IN_ROLLOUT {
+        world.run_until(LONGEST_TURN, World::is_served)?;
+        if world.run_until(rest, |world| !world.is_served())? == rest {
+            return Ok(());
+        }
+    }
+
+    // A revision whose defect nothing shows can keep the lock without serving.
+    let is_excused = !world.is_served() && world.checker.limits.contains(&Limit::Unobserved);
+    ensure(is_excused, Property::RollsOut, || "the lock has not come to rest on a revision that serves".to_owned())
 }
 
 /// Ends all faults, waits for longer than any timer that they may have left running, and makes the leader resign.

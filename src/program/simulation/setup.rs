@@ -6,6 +6,7 @@ use crate::program::cli::{Command, parse_from};
 use crate::program::config::Config;
 
 pub(super) const APP_PORT: u16 = 8080;
+pub(super) const SIDECAR_PORT: u16 = 9797;
 pub(super) const USUAL_GRACE: Duration = Duration::from_mins(1);
 pub(super) const SHORT_GRACE: Duration = Duration::from_secs(10);
 
@@ -46,6 +47,10 @@ pub(super) struct Setup {
     /// True if the app and the second container have readiness probes.
     pub(super) has_probes: bool,
     pub(super) has_selector: bool,
+    /// The value `publish.condition`. Mode `gate` always publishes the condition, and `PlainReadiness` never does.
+    pub(super) adds_condition: bool,
+    /// The value `rolloutHandover`, which has an effect only in a gated mode on Redis nodes.
+    pub(super) adds_revision: bool,
     /// The last replica has a Kubernetes node of its own, and the others share one.
     pub(super) replicas: usize,
     /// True if each replica has a lower priority than the one before it.
@@ -61,16 +66,19 @@ impl Setup {
         check: Check::Off,
         has_probes: true,
         has_selector: true,
+        adds_condition: false,
+        adds_revision: false,
         replicas: 2,
         has_priorities: false,
         app_grace: USUAL_GRACE,
     };
 
-    /// Returns every combination of mode, backend, check, probes and selector.
+    /// Returns every combination of mode, backend, check, probes and selector. Mode `readiness` publishes the
+    /// condition, as in the README.
     pub(super) fn all() -> Vec<Self> {
         let mut all = vec![Self::USUAL];
         let modes = [Mode::Label, Mode::Readiness, Mode::PlainReadiness, Mode::Gate];
-        all = vary(&all, modes, |setup, mode| Self { mode, ..setup });
+        all = vary(&all, modes, |setup, mode| Self { mode, adds_condition: mode == Mode::Readiness, ..setup });
         all = vary(&all, [Backend::Redis, Backend::Lease], |setup, backend| Self { backend, ..setup });
         all = vary(&all, [Check::Off, Check::Dependency, Check::App, Check::File], |setup, check| Self {
             check,
@@ -85,12 +93,30 @@ impl Setup {
         self.mode != Mode::PlainReadiness
     }
 
+    pub(super) const fn publishes_label(self) -> bool {
+        matches!(self.mode, Mode::Label | Mode::Readiness)
+    }
+
+    pub(super) fn publishes_condition(self) -> bool {
+        self.mode == Mode::Gate || self.adds_condition && self.publishes_label()
+    }
+
+    /// Returns true if the chart would accept `rolloutHandover`.
+    pub(super) fn allows_revision(self) -> bool {
+        self.mode != Mode::Label && self.backend == Backend::Redis
+    }
+
+    /// Returns true if the leader hands over in a rollout.
+    pub(super) fn has_revision(self) -> bool {
+        self.adds_revision && self.allows_revision()
+    }
+
     /// Returns true if a leader enters the Service only after a patch of its pod.
     pub(super) const fn needs_patch(self) -> bool {
         matches!(self.mode, Mode::Label | Mode::Gate)
     }
 
-    /// Parses the flags of a sidecar. Each replica replaces the identity and the priority.
+    /// Parses the flags of a sidecar. Each replica replaces the identity, the priority and the revision.
     pub(super) fn config(self) -> Config {
         let mut flags = vec![
             "redleader run --pod-name=pod --pod-namespace=shop --pod-uid=1 --grace=3s".to_owned(),
@@ -103,11 +129,15 @@ impl Setup {
             Backend::Lease => "--lease=shop/job",
         });
         add(match self.mode {
-            Mode::Label => "--kube-label=on --handover-delay=1500ms",
-            Mode::Readiness => "--kube-label=on --handover-delay=3s",
-            Mode::PlainReadiness => "--handover-delay=3s",
-            Mode::Gate => "--kube-condition=on --handover-delay=3s",
+            Mode::Label => "--handover-delay=1500ms",
+            Mode::Readiness | Mode::PlainReadiness | Mode::Gate => "--handover-delay=3s",
         });
+        if self.publishes_label() {
+            add("--kube-label=on");
+        }
+        if self.publishes_condition() {
+            add("--kube-condition=on");
+        }
         add(match self.check {
             Check::Off => "",
             Check::Dependency => "--app-ready=exec:true",

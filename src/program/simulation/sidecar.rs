@@ -7,6 +7,7 @@ use super::fault::Fault;
 use super::kubelet::{PROBE_PERIOD, Prober};
 use super::pod::PodFacts;
 use super::pod_object::PodObject;
+use super::predecessors::Predecessors;
 use super::publisher::{Publisher, REQUEST_TIMEOUT};
 use super::setup::{APP_PORT, Mode, Setup};
 use crate::api_code::Code;
@@ -54,6 +55,7 @@ pub(super) struct Sidecar {
     profile: Profile,
     pub(super) election: Election,
     publisher: Publisher,
+    predecessors: Predecessors,
     watched: Option<Watched>,
     api_unavailable_at: Option<Moment>,
 
@@ -75,14 +77,22 @@ pub(super) struct Sidecar {
 }
 
 impl Sidecar {
-    pub(super) fn start(setup: Setup, config: &Config, name: &str, rank: u8, seed: u64, now: Moment) -> Self {
-        let identity = Identity::parse(name).unwrap();
+    pub(super) fn start(setup: Setup, config: &Config, pod: &PodFacts, rank: u8, seed: u64, now: Moment) -> Self {
+        let identity = Identity::parse(&pod.name.to_string()).unwrap();
+        let revision = setup.has_revision().then(|| format!("revision-{}", pod.revision));
         let ready = config.app_ready.clone().unwrap();
         Self {
             setup,
             election: Election::new(config, setup.backend, identity.clone(), rank, seed, now),
-            profile: Profile { identity, rank, zone: None, revision: None, started: now },
+            profile: Profile {
+                identity,
+                rank,
+                zone: None,
+                revision: revision.as_deref().map(Into::into),
+                started: now,
+            },
             publisher: Publisher::new(now),
+            predecessors: Predecessors::default(),
             watched: None,
             api_unavailable_at: None,
             health: HealthMachine::new(config.watched_app.clone(), Some(&ready), now),
@@ -92,7 +102,7 @@ impl Sidecar {
             own_probe: None,
             condition: AppCondition::default(),
             awaits_app: false,
-            handovers: Rules::of(config).map(HandoverMachine::new),
+            handovers: Rules::of(config).map(|rules| HandoverMachine::new(Rules { revision, ..rules })),
             tracker: config.kubernetes.as_ref().and_then(MembershipTracker::of),
             get_fails_at: None,
             report: Report::default(),
@@ -139,6 +149,12 @@ impl Sidecar {
         }
         self.watch(pod, now);
 
+        if self.setup.publishes_condition() {
+            let holder = self.election.leadership.holder.as_ref().and_then(|holder| holder.owner.identity());
+            let other_holder = holder.filter(|holder| *holder != self.profile.identity.as_str());
+            self.predecessors.observe(other_holder, self.token(now));
+        }
+
         if self.ready.check.is_some() && now >= self.next_check {
             self.next_check = now + self.ready.every;
             let fault = || CheckFault { reason: "status 503".to_owned(), output: None };
@@ -150,6 +166,12 @@ impl Sidecar {
             self.detect(pod, now);
             self.next_detection = now + self.detection.interval();
         }
+    }
+
+    /// Returns true if this leader sets the `Ready` of another pod to false now.
+    pub(super) fn marks_unready(&mut self, other: &PodFacts) -> bool {
+        let Some(watched) = &self.watched else { return false };
+        self.predecessors.marks(&watched.pod, other, self.setup)
     }
 
     fn watch(&mut self, facts: &PodFacts, now: Moment) {
@@ -209,6 +231,9 @@ impl Sidecar {
             is_healthy: self.election.leadership.app_healthy == Some(true),
             has_unready_sidecar: self.own_pod().is_some_and(|watched| watched.pod.has_unready_sidecar(None)),
         });
+        if let Some(is_unready) = assessment.unready_reason.is_unready() {
+            self.apply(Observation::DetectedUnready(is_unready), now);
+        }
         self.condition.update(assessment.readiness, assessment.finding, now);
         assessment.unready_reason.apply(&mut self.unready.detection);
     }
@@ -303,9 +328,9 @@ impl Sidecar {
     /// Returns `None` without the selector.
     fn with_answers<T>(&mut self, decide: impl FnOnce(&mut MembershipTracker, &Answers<'_>) -> T) -> Option<T> {
         let tracker = self.tracker.as_mut()?;
-        let reply = self.publisher.reply.clone();
-        let is_gated = self.setup.mode == Mode::Gate;
-        let (label, condition) = if is_gated { (LastReply::default(), reply) } else { (reply, LastReply::default()) };
+        let reply_if = |is_published| if is_published { self.publisher.reply.clone() } else { LastReply::default() };
+        let label = reply_if(self.setup.publishes_label());
+        let condition = reply_if(self.setup.publishes_condition());
         let answers =
             Answers { pod: self.watched.as_ref().map(|watched| &watched.pod), is_gone: false, label, condition };
         Some(decide(tracker, &answers))

@@ -7,12 +7,13 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::checker::Property;
 use super::fault::Fault;
 use super::limit::Limit;
 use super::random;
+use super::replica::Shutdown;
 use super::scenario::{Outcome, Scenario};
 use super::setup::{Backend, Check, Mode, Setup};
+use super::verdict::Property;
 use crate::clock;
 use redleader_core::mutant::Bug;
 use test_model::figures::{figure, numeric_setting};
@@ -47,7 +48,7 @@ const REGRESSIONS: [Regression; 7] = [
     },
     Regression {
         setup: Setup { check: Check::App, ..Setup::USUAL },
-        scenario: Scenario::Deletion(Duration::from_secs(20)),
+        scenario: Scenario::Deletion(Shutdown::Graceful),
         property: Property::DrainKeepsLock,
         mutant: Bug::CheckEndsDrain,
     },
@@ -156,10 +157,9 @@ fn mutants_that_undo_their_fixes_are_found() {
     }
 }
 
-#[test]
-#[ignore = "takes minutes: make test-all"]
-fn every_fault_passes_in_every_setup() {
-    let totals = Totals::collect(Setup::all().into_iter(), |setup, totals| {
+/// Plays all scenarios of these setups.
+fn enumerate(setups: Vec<Setup>) -> Totals {
+    Totals::collect(setups.into_iter(), |setup, totals| {
         // Parsing the flags takes longer than a history, and few scenarios need other flags.
         let config = setup.config();
         for scenario in Scenario::all(setup) {
@@ -171,8 +171,20 @@ fn every_fault_passes_in_every_setup() {
             };
             totals.lock().unwrap().add(&format!("{scenario:?} in {setup:?}"), &outcome);
         }
-    });
-    totals.assert_passed("enumeration");
+    })
+}
+
+#[test]
+fn the_usual_installs_pass_every_scenario() {
+    let gated = Setup { mode: Mode::Readiness, adds_condition: true, ..Setup::USUAL };
+    let checked_gate = Setup { mode: Mode::Gate, backend: Backend::Lease, ..CHECKED };
+    enumerate(vec![gated, Setup::USUAL, checked_gate]).assert_passed("usual installs");
+}
+
+#[test]
+#[ignore = "takes minutes: make test-all"]
+fn every_fault_passes_in_every_setup() {
+    enumerate(Setup::all()).assert_passed("enumeration");
 }
 
 #[test]

@@ -4,13 +4,15 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use super::backend::Store;
-use super::checker::{Checker, Property, Verdict, Violation, ensure};
+use super::checker::Checker;
 use super::fault::Fault;
 use super::limit::Limit;
-use super::pod::PodFacts;
-use super::replica::Replica;
-use super::setup::{Backend, Setup};
+use super::pod::{PodFacts, PodName};
+use super::replica::{Replica, Shutdown};
+use super::setup::{Backend, Mode, Setup};
 use super::sidecar::Sidecar;
+use super::trace::TICK;
+use super::verdict::{Property, Verdict, Violation, ensure};
 use crate::backend::redis::node::subscription::listing::Listing;
 use crate::clock::Moment;
 use crate::program::auto_handover::machine::Trigger;
@@ -20,8 +22,6 @@ use redleader_core::reply::Token;
 use redleader_core::request::Request;
 use test_model::rng::Rng64;
 
-/// The step of everything but the elections, whose timers fire exactly. It is the tick of the automatic handovers.
-const TICK: Duration = Duration::from_millis(500);
 const START: Moment = Moment::from_micros(1_000_000_000);
 /// The time in which `resign` must have moved the lock.
 const RESIGN_TAKES: Duration = Duration::from_secs(5);
@@ -49,6 +49,9 @@ pub(super) struct World<'a> {
     store: Store,
     pub(super) replicas: Vec<Replica>,
     pods_created: usize,
+    /// The newest revision, and the fault that each of its pods has from the start.
+    revision: usize,
+    defect: Option<Fault>,
     traffic_fault: Option<TrafficFault>,
     /// The end of that fault in each replica that has it.
     traffic_fault_ends: Vec<Option<Moment>>,
@@ -68,6 +71,8 @@ impl<'a> World<'a> {
             store: Store::new(),
             replicas: Vec::new(),
             pods_created: 0,
+            revision: 0,
+            defect: None,
             traffic_fault: None,
             traffic_fault_ends: vec![None; setup.replicas],
             checker: Checker::new(setup, START),
@@ -76,22 +81,22 @@ impl<'a> World<'a> {
         };
 
         for at in 0..setup.replicas {
-            let pod = world.new_pod(usize::from(at + 1 == setup.replicas));
+            let pod = world.new_pod(0, usize::from(at + 1 == setup.replicas));
             world.replicas.push(Replica::new(pod));
             world.start_sidecar(at);
         }
         world
     }
 
-    fn new_pod(&mut self, kubernetes_node: usize) -> PodFacts {
+    fn new_pod(&mut self, revision: usize, kubernetes_node: usize) -> PodFacts {
         self.pods_created += 1;
-        PodFacts::new(format!("pod-{}", self.pods_created), kubernetes_node, self.now)
+        PodFacts::new(PodName(self.pods_created), revision, kubernetes_node, self.now)
     }
 
     fn start_sidecar(&mut self, at: usize) {
         let rank = if self.setup.has_priorities { u8::try_from(at).unwrap() } else { 1 };
-        let name = &self.replicas[at].pod.name;
-        let sidecar = Sidecar::start(self.setup, self.config, name, rank, self.rng.next(), self.now);
+        let pod = &self.replicas[at].pod;
+        let sidecar = Sidecar::start(self.setup, self.config, pod, rank, self.rng.next(), self.now);
         self.replicas[at].sidecar = Some(sidecar);
         self.checker.note_start(at);
     }
@@ -137,7 +142,23 @@ impl<'a> World<'a> {
         self.traffic_fault = Some(TrafficFault { fault, lasts });
     }
 
+    /// Replaces all standbys with pods of a new revision, as a Deployment does at first. The old leader's pod stays.
+    pub(super) fn roll_out(&mut self, defect: Option<Fault>) {
+        let Some(leader) = self.leader() else { return };
+        self.revision += 1;
+        self.defect = defect;
+
+        for at in (0..self.replicas.len()).filter(|at| *at != leader) {
+            // A pod is removed only after its kubelet has stopped it.
+            let pod = &self.replicas[at].pod;
+            if pod.faults.has_kubelet() && !self.replicas[at].holds_lock() {
+                self.replace(at, self.revision);
+            }
+        }
+    }
+
     pub(super) fn heal(&mut self) {
+        self.defect = None;
         self.traffic_fault = None;
         self.traffic_fault_ends.fill(None);
         for at in 0..self.replicas.len() {
@@ -148,12 +169,12 @@ impl<'a> World<'a> {
     }
 
     /// Deletes a pod, unless the API server is unavailable. A new one replaces it after it has terminated.
-    pub(super) fn delete(&mut self, at: usize, stop_time: Duration) {
+    pub(super) fn delete(&mut self, at: usize, shutdown: Shutdown) {
         if self.replicas[at].pod.has(Fault::ApiOutage) {
             return;
         }
         self.replicas[at].pod.object.is_deleted = true;
-        self.replicas[at].stop_time = stop_time;
+        self.replicas[at].shutdown = shutdown;
         self.checker.note_change(self.now);
         self.log(at, "deleted");
     }
@@ -181,10 +202,10 @@ impl<'a> World<'a> {
     }
 
     fn send_resign(&mut self, leader: usize, to: Option<usize>) -> Verdict {
-        let to = to.map(|to| Identity::parse(&self.replicas[to].pod.name).unwrap());
+        let to = to.map(|to| Identity::parse(&self.replicas[to].pod.name.to_string()).unwrap());
         self.log(leader, to.as_ref().map_or_else(|| "resign".to_owned(), |to| format!("resign --to {to}")));
 
-        self.checker.note_resign();
+        self.checker.note_resign_of(leader);
         self.checker.note_change(self.now);
         self.replicas[leader].send(&Request::Yield { to }, self.now);
         self.run(RESIGN_TAKES)
@@ -211,13 +232,13 @@ impl<'a> World<'a> {
         for at in 0..self.replicas.len() {
             self.apply_traffic_fault(at);
             if self.replicas[at].has_terminated() {
-                self.replace(at);
+                self.replace(at, self.replicas[at].pod.revision);
             }
             if self.replicas[at].tick(self.setup, self.now) {
                 self.checker.note_change(self.now);
             }
         }
-        self.clear_former_leaders();
+        self.clear_former_leaders()?;
 
         for at in 0..self.replicas.len() {
             self.decide(at)?;
@@ -240,10 +261,10 @@ impl<'a> World<'a> {
         }
     }
 
-    fn replace(&mut self, at: usize) {
+    fn replace(&mut self, at: usize, revision: usize) {
         self.log(at, "terminated");
-        let old = self.replicas[at].pod.clone();
-        let mut pod = self.new_pod(old.kubernetes_node);
+        let old = self.replicas[at].pod;
+        let mut pod = self.new_pod(revision, old.kubernetes_node);
         for fault in [Fault::ApiOutage, Fault::KubeletStops] {
             pod.faults.set(fault, old.has(fault));
         }
@@ -251,20 +272,45 @@ impl<'a> World<'a> {
         self.replicas[at] = Replica::new(pod);
         self.start_sidecar(at);
         self.checker.note_change(self.now);
+        self.log(at, format_args!("starts with revision {revision}"));
+
+        if let Some(defect) = self.defect
+            && revision == self.revision
+        {
+            self.set_fault(at, defect, true);
+        }
     }
 
-    /// Lets the leader clear the label or condition that a former leader has left behind.
-    fn clear_former_leaders(&mut self) {
-        let Some(leader) = self.leader() else { return };
+    /// Lets the leader clear the label, the condition and the `Ready` that a former leader has left behind.
+    fn clear_former_leaders(&mut self) -> Verdict {
+        let Some(leader) = self.leader() else { return Ok(()) };
         if !self.replicas[leader].pod.faults.reaches_api() {
-            return;
+            return Ok(());
         }
 
-        for (at, Replica { pod, .. }) in self.replicas.iter_mut().enumerate() {
-            if at != leader && pod.faults.admits_patches() {
-                pod.object.published = None;
+        for at in (0..self.replicas.len()).filter(|at| *at != leader) {
+            let former = &mut self.replicas[at].pod;
+            if former.faults.admits_patches() {
+                former.object.published = None;
+            }
+
+            let former = *former;
+            if self.replicas[leader].sidecar.as_mut().is_some_and(|sidecar| sidecar.marks_unready(&former)) {
+                self.mark_unready(at, leader)?;
             }
         }
+        Ok(())
+    }
+
+    fn mark_unready(&mut self, at: usize, leader: usize) -> Verdict {
+        self.replicas[at].pod.object.status.is_ready = false;
+        self.log(at, "is marked unready");
+
+        let successor = self.replicas[leader].pod.object;
+        let is_harmless = self.setup.mode != Mode::Label && successor.status.is_ready && !successor.is_deleted;
+        ensure(is_harmless, Property::PatchIsHarmless, || {
+            "the patch has hit a standby that may be Ready, or the Service's last endpoint".to_owned()
+        })
     }
 
     fn decide(&mut self, at: usize) -> Verdict {

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 
 use test_support::{
     Checker, Flavour, Port, Replica, ReplicaOptions, Responder, SLOW, Server, ServerOptions, Servers, TempDir, boot_ms,
-    eventually, figure, stays_true, wait_until,
+    eventually, figure, redleader, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(2);
@@ -403,18 +403,38 @@ fn an_app_that_opens_its_port_only_when_it_leads_gets_the_lock_and_keeps_it() {
 #[test]
 #[ignore = "needs redis-server"]
 fn a_leader_that_drains_outlasts_its_failing_check_until_the_drain_is_undone() {
+    const SPARED: &str = "app not healthy: keeping the lock during the drain";
     let nodes = Servers::start(1);
     let directory = TempDir::new();
     let apps = ["a", "b"].map(|who| FileApp::new(&directory, who, true));
     let check = |app: &FileApp| format!("exec:test -e {}", app.0.display());
-    let a = replica(&nodes, "draining", "a", &check(&apps[0]));
+    // The period is also the check's timeout, and a busy host needs long to start a process.
+    let start = |who: &str, app: &FileApp| {
+        let flags = SETTINGS.map(|word| if word == "100ms" { "1s" } else { word });
+        ReplicaOptions::new("draining", who, &nodes.urls()).args(flags).args(["--app-ready", &check(app)]).start()
+    };
+    let a = start("a", &apps[0]);
     a.wait_elected(1, SLOW);
-    let b = replica(&nodes, "draining", "b", &check(&apps[1]));
+    let b = start("b", &apps[1]);
     b.wait_for_holder(&a, SLOW);
 
     assert_eq!(a.command(&["drain"]).code, 0);
     apps[0].set(false);
     stays_true("the leader keeps the lock", GRACE + TTL, || a.leads());
+
+    // The failure is visible, but counts neither as unready nor for the exit code.
+    a.wait_for_message(SPARED, 1, SLOW);
+    assert_eq!(a.logged(SPARED).len(), 1);
+    assert_eq!([a.metric("app_healthy", &[]), a.metric("unready", &[])], [0.0, 0.0]);
+    let status =
+        redleader(&["status", "--lock", "draining", "--redis", &nodes.urls()[0], "--control", &a.control()], &[]);
+    assert!(status.code == 0 && status.stdout.contains("health check"), "{status:?}");
+
+    apps[0].set(true);
+    wait_until("the gauge recovers", SLOW, || a.metric("app_healthy", &[]) == 1.0);
+    assert!(!a.leader_json()["reason"].to_string().contains("health check"));
+    apps[0].set(false);
+    a.wait_for_message(SPARED, 2, SLOW);
 
     assert_eq!(a.command(&["drain", "--undo"]).code, 0);
     assert_eq!(a.wait_for_message("stepped down", 1, SLOW).text("reason"), "app-unhealthy");

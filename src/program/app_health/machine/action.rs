@@ -21,6 +21,7 @@ pub(crate) enum Action {
 pub(crate) enum HealthEvent {
     Healthy,
     NotHealthy { failure: CheckFault, failures: u32, is_first_result: bool },
+    NotHealthyInDrain { failure: CheckFault, failures: u32 },
     Starting(FaultCause),
     NotServing(FaultCause),
     Serving { after: Duration },

@@ -3,6 +3,7 @@
 //! An app may have no port, or open it only while it leads. A closed port therefore never prevents a campaign: it is
 //! reported as [`Readiness`], and the election applies the app grace period (protocol rule 28).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::action::{Action, HealthEvent};
@@ -15,6 +16,15 @@ use crate::program::app_health::settings::{AppReady, WatchedApp};
 use redleader_core::mutant::{Bug, has};
 use redleader_core::request::{Readiness, Request};
 
+/// A reason to campaign last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Doubt {
+    /// The replica is unfit or suspect.
+    Service,
+    /// App detection reports the replica as unready.
+    App,
+}
+
 #[derive(Debug)]
 pub(super) struct Campaign {
     /// The health that the election was last told. Until then, it treats the app as unhealthy.
@@ -23,12 +33,14 @@ pub(super) struct Campaign {
     readiness: Readiness,
     /// The readiness according to app detection alone.
     detected: Readiness,
-    campaigns_last: bool,
+    doubts: BTreeSet<Doubt>,
     /// The number of consecutive failures of the health check, and the number that makes the app unhealthy.
     failures: u32,
     threshold: u32,
     /// The failure of the health check, while the app is unhealthy.
     fault: Option<FaultCause>,
+    /// The failure of the health check, while only a drain keeps it from making the app unhealthy.
+    spared_fault: Option<FaultCause>,
     /// True if the check's failures do not apply while this replica leads and drains.
     spares_draining_leader: bool,
     /// The time that a leader waits for an app that has disappeared.
@@ -50,10 +62,11 @@ impl Campaign {
             is_healthy: None,
             readiness: Readiness::Ready,
             detected: Readiness::Ready,
-            campaigns_last: false,
+            doubts: BTreeSet::new(),
             failures: 0,
             threshold: ready.map_or(1, |ready| ready.failures),
             fault: None,
+            spared_fault: None,
             spares_draining_leader: !is_file && !app.has_command,
             dead_after: app.dead_after,
             presence: Presence::Unknown,
@@ -65,6 +78,7 @@ impl Campaign {
 
     /// Applies a health check. One success makes the app healthy, and `threshold` failures make it unhealthy.
     pub(super) fn handle_health(&mut self, result: Result<(), CheckFault>, replica: ReplicaState) -> Vec<Action> {
+        let was_spared = self.spared_fault.take().is_some();
         let event = match result {
             Ok(()) => {
                 self.failures = 0;
@@ -73,8 +87,11 @@ impl Campaign {
             }
             Err(failure) => {
                 self.failures = self.failures.saturating_add(1);
-                if self.failures < self.threshold || self.is_spared(replica) {
+                if self.failures < self.threshold {
                     return Vec::new();
+                }
+                if self.is_spared(replica) {
+                    return Vec::from_iter(self.spare(failure, was_spared));
                 }
                 self.fault = Some(FaultCause::HealthCheck(failure.clone()));
                 HealthEvent::NotHealthy { failure, failures: self.failures, is_first_result: self.is_healthy.is_none() }
@@ -83,9 +100,21 @@ impl Campaign {
 
         let is_healthy = event == HealthEvent::Healthy;
         if self.is_healthy.replace(is_healthy) == Some(is_healthy) {
-            return Vec::new();
+            // The election has never learnt of a spared failure, so only the log needs its end.
+            return Vec::from_iter(was_spared.then_some(Action::Log(event)));
         }
         vec![Action::Log(event), Action::Request(Request::Health(is_healthy))]
+    }
+
+    /// Records a failure of which the election is not told, and returns the log event for the first one.
+    fn spare(&mut self, failure: CheckFault, was_spared: bool) -> Option<Action> {
+        // A leader that was unhealthy before its drain shows that already.
+        if self.is_healthy != Some(true) {
+            return None;
+        }
+
+        self.spared_fault = Some(FaultCause::HealthCheck(failure.clone()));
+        (!was_spared).then_some(Action::Log(HealthEvent::NotHealthyInDrain { failure, failures: self.failures }))
     }
 
     /// Returns true if a failure has to wait, because the app may still be working. The failures keep counting, so the
@@ -128,14 +157,19 @@ impl Campaign {
         actions
     }
 
-    pub(super) fn handle_order(&mut self, campaigns_last: bool) -> Option<Action> {
-        self.campaigns_last = campaigns_last;
+    /// Makes the replica campaign last for as long as any doubt applies.
+    pub(super) fn handle_order(&mut self, doubt: Doubt, applies: bool) -> Option<Action> {
+        if applies {
+            self.doubts.insert(doubt);
+        } else {
+            self.doubts.remove(&doubt);
+        }
         self.report_readiness()
     }
 
     /// Tells the election of a change. `Unknown` only delays a campaign, and never ends a leadership.
     fn report_readiness(&mut self) -> Option<Action> {
-        let is_lowered = self.campaigns_last && self.detected == Readiness::Ready;
+        let is_lowered = !self.doubts.is_empty() && self.detected == Readiness::Ready;
         let readiness = if is_lowered { Readiness::Unknown } else { self.detected };
         let has_changed = std::mem::replace(&mut self.readiness, readiness) != readiness;
         has_changed.then_some(Action::Request(Request::Readiness(readiness)))
@@ -157,5 +191,9 @@ impl Campaign {
 
     pub(super) const fn fault(&self) -> Option<&FaultCause> {
         self.fault.as_ref()
+    }
+
+    pub(super) const fn spared_fault(&self) -> Option<&FaultCause> {
+        self.spared_fault.as_ref()
     }
 }

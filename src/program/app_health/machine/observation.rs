@@ -27,6 +27,8 @@ pub(crate) enum Observation {
     Presence(Presence),
     /// True if the replica is unfit or suspect, so that its pod may get no traffic as the leader.
     CampaignsLast(bool),
+    /// True if app detection has a reason why the pod would not serve, even if a health check passes.
+    DetectedUnready(bool),
     /// CMD has started, or a sidecar's gate has opened.
     Started,
     /// The startup check has passed, or there is none.

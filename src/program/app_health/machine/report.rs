@@ -75,6 +75,12 @@ impl HealthMachine {
         (!fault.is_starting || fault.failures > 0).then_some(fault.cause)
     }
 
+    /// Returns the failure of the health check of a leader that keeps its lock because it drains. Every ordinary
+    /// termination can have one, so it is neither an app fault nor a reason to be unready.
+    pub(crate) fn spared_failure(&self) -> Option<String> {
+        self.campaign.spared_fault().map(ToString::to_string)
+    }
+
     /// Returns the state of a CMD whose checks have no result yet. Without the proxy, nothing else shows that.
     fn awaited_check(&self) -> Option<AppFault> {
         let is_awaited = matches!(self.phase, Phase::Starting { .. }) && self.app.startup() == Startup::Check;
