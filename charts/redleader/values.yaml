@@ -383,8 +383,8 @@ clockMargin: 10%
 renewEvery: ""
 # Timeout of a request to one Redis node. Defaults to ttl/20, or ttl/5 on a Lease.
 nodeTimeout: ""
-# Time before the deadline at which work must stop if extends fail. Defaults to 3s, so that two pods are never Ready at
-# once. The default is ttl/8 in mode `label` with a TTL up to 5.5s (Lease: 10s), and with `wrap` without a port.
+# Time before the deadline at which work must stop if extends fail. Defaults to 3s, in which a working kubelet marks the
+# pod unready. The default is ttl/8 in mode `label` with a TTL up to 5.5s (Lease: 10s), and with `wrap` without a port.
 grace: ""
 # Time for which a Redis node cannot vote after it restarts or is new to the lock. Defaults to ttl x (1 + clockMargin).
 quarantine: ""
@@ -399,7 +399,8 @@ publish:
   # Publish the label `redleader.dev/role` on each pod; mode `label` turns it on. In mode `readiness`, it also makes a
   # leader hand over if its pod is not in the Service.
   label: false
-  # Publish the pod condition `redleader.dev/leader`; mode `gate` turns it on.
+  # Publish the pod condition `redleader.dev/leader`; mode `gate` turns it on. In both gated modes, it also takes a
+  # former leader out of the Service if its kubelet stalls. A namespace `admin` cannot grant its RBAC permission.
   condition: false
   # Mirror the lock to a Lease with this name, for `kubectl get lease`. If empty, no Lease is published.
   lease: ""

@@ -174,6 +174,17 @@ fn another_elector_is_named_on_a_lease_but_not_on_redis_nodes() {
     assert_eq!(named("secret", "a:1"), None);
 }
 
+#[test]
+fn the_holder_is_shown_only_while_its_key_lasts() {
+    let metrics = metrics();
+    let now = clock::now();
+    let leadership = held_by(Owner::new(&Identity::parse("pod-2").unwrap(), [7; 16]).as_str(), "a:1", now);
+    let is_shown = |now| metrics.render(&leadership, now, now).contains(r#"redleader_holder_info{holder="pod-2""#);
+
+    assert!(is_shown(now + SECOND / 2));
+    assert!(!is_shown(now + 2 * SECOND));
+}
+
 // Gauges must not keep their last value after the leadership is lost.
 #[test]
 fn gauges_fall_at_the_first_scrape_after_a_loss_that_was_not_published() {

@@ -151,6 +151,19 @@ fn replicas_that_read_their_pods_get_the_selector_of_the_service() {
 
 #[test]
 #[ignore = "needs Helm"]
+fn the_notes_warn_if_a_gated_service_includes_unready_pods() {
+    for (mode, includes_unready, warns) in
+        [("readiness", true, true), ("gate", true, true), ("label", true, false), ("gate", false, false)]
+    {
+        let values = json!({"mode": mode, "service": {"spec": {"publishNotReadyAddresses": includes_unready}}});
+        let output = sidecar(MAIN, &[&values]).unwrap();
+        assert_eq!(output.contains("WARNING: Every replica gets"), warns, "{values}");
+        assert_eq!(output.contains("Requests to the leader go to"), !warns, "{values}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
 fn the_selector_follows_labels_that_change_after_the_rendering() {
     let output = sidecar(MAIN, &[&json!({"mode": "label"})]).unwrap();
     let renamed = output.replace("app.kubernetes.io/component: replica", "app.kubernetes.io/component: shop");

@@ -55,7 +55,12 @@ Or set wrap.enabled and app.command, so that it runs only on the leader.
     {{- $namespace := $.Release.Namespace -}}
     {{- $port := first $ports -}}
     {{- $servicePort := $port.servicePort | default $port.port | int64 -}}
+    {{- if and (include "redleader.onlyLeaderReady" $) ($.Values.service.spec).publishNotReadyAddresses -}}
+WARNING: Every replica gets the requests to http://{{ $service }}.{{ $namespace }}:{{ $servicePort }}.
+With service.spec.publishNotReadyAddresses, the Service includes the standbys: remove that value, or use mode `label`.
+    {{- else -}}
 Requests to the leader go to http://{{ $service }}.{{ $namespace }}:{{ $servicePort }}.
+    {{- end }}
 To hand over leadership (svc/ selects the leader's pod):
   kubectl -n {{ $namespace }} exec svc/{{ $service }} {{ include "redleader.execArguments" $ }} resign
     {{- if $.Values.proxy.enabled }}

@@ -12,7 +12,7 @@ use super::endpoints::Endpoints;
 use super::response::json;
 use crate::app_fault::AppFault;
 use crate::backend::redis::node::subscription::callee::{Callee, ElectionNodes};
-use crate::backend::redis::node::subscription::listing;
+use crate::backend::redis::node::subscription::listing::{self, Listing};
 use crate::random;
 use redleader_core::name::LockName;
 
@@ -30,6 +30,9 @@ pub struct Faults {
     pub has_command: bool,
     /// The replicas that are known to have a fault.
     pub replicas: Vec<ReplicaFault>,
+    /// True if a complete listing shows no standby. Earlier releases lack this field.
+    #[serde(default)]
+    pub is_alone: bool,
 }
 
 /// The fault of one replica's app.
@@ -65,23 +68,38 @@ impl From<ReplicaFaultJson> for ReplicaFault {
 
 /// Asks all replicas through these Redis nodes. The result only explains a failure, so an error leaves it empty.
 pub(crate) async fn faults_of_replicas(lock: &LockName, nodes: &[Callee]) -> Vec<ReplicaFault> {
+    list(lock, nodes).await.map(faults_in).unwrap_or_default()
+}
+
+/// Lists the replicas. Returns `None` if no Redis node could be asked.
+async fn list(lock: &LockName, nodes: &[Callee]) -> Option<Listing> {
     let number = match random::number() {
         Ok(number) => number,
         Err(err) => {
             debug!(%err, "cannot ask the replicas about their apps");
-            return Vec::new();
+            return None;
         }
     };
+
     let listing = listing::list(lock, nodes, number).await;
     for (node, failure) in &listing.failures {
         debug!(node, err = failure.text, "cannot ask the replicas about their apps");
     }
+    (listing.failures.len() < nodes.len()).then_some(listing)
+}
+
+fn faults_in(listing: Listing) -> Vec<ReplicaFault> {
     let mut faults = Vec::new();
     for replica in listing.replicas {
         faults.extend(replica.app_fault.map(|fault| ReplicaFault { identity: replica.identity, fault }));
     }
     faults.sort_by(|one, other| one.identity.cmp(&other.identity));
     faults
+}
+
+/// Returns true if every subscriber has answered, and none is another replica.
+fn has_no_standby(listing: &Listing, own_identity: &str) -> bool {
+    listing.unanswered == 0 && listing.replicas.iter().all(|replica| replica.identity == own_identity)
 }
 
 /// Serves `/fault`, which asks no other replica.
@@ -97,7 +115,9 @@ pub(super) async fn faults(
     let replica = endpoints.reporter.replica();
     let leadership = endpoints.watch.leadership();
     let up = nodes.map(|nodes| nodes.reachable(&leadership)).unwrap_or_default();
-    let mut replicas = if up.is_empty() { Vec::new() } else { faults_of_replicas(&replica.lock, &up).await };
+    let listing = if up.is_empty() { None } else { list(&replica.lock, &up).await };
+    let is_alone = listing.as_ref().is_some_and(|listing| has_no_standby(listing, replica.identity.as_str()));
+    let mut replicas = listing.map(faults_in).unwrap_or_default();
 
     // A Lease has no roll call, and an ACL may forbid one.
     let own = endpoints.watch.app_fault().map(|fault| (replica.identity.to_string(), fault));
@@ -111,5 +131,5 @@ pub(super) async fn faults(
         }
     }
     let has_command = has_command.is_some_and(|Extension(HasCommand(has_command))| has_command);
-    json(&Faults { lock: replica.lock.to_string(), has_command, replicas })
+    json(&Faults { lock: replica.lock.to_string(), has_command, replicas, is_alone })
 }

@@ -224,3 +224,17 @@ fn only_a_replica_that_held_the_lock_reports_a_handover() {
         assert_eq!((output.code, answer["holder"].as_str()), (0, Some("r1")), "{answer}");
     }
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_leader_that_wins_again_advises_naming_a_standby_only_if_there_is_one() {
+    let servers = Servers::start(1);
+    let [alone] = start(&servers, "alone");
+    let text = run_cli(&alone, "resign").stdout;
+    assert!(text.contains("the same replica again") && !text.contains("--to"), "{text}");
+
+    let [leader, standby] = start(&servers, "pair");
+    assert_eq!(standby.command(&["resign", "--for", "60s"]).code, 0);
+    let text = run_cli(&leader, "resign").stdout;
+    assert!(text.contains("the same replica again") && text.contains("--to"), "{text}");
+}

@@ -6,7 +6,7 @@ use super::successor::{End, holds_lock};
 use crate::program::commands::observe::seconds;
 use crate::program::commands::{CommandOutput, control};
 use crate::program::config::{Output, ResignConfig};
-use crate::program::http::{ControlAddress, ReplicaFault, Report};
+use crate::program::http::{ControlAddress, Faults, ReplicaFault, Report};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::lines::Lines;
 use redleader_core::name::Identity;
@@ -29,12 +29,15 @@ pub(super) async fn describe(config: ResignConfig, accepted: String, held_lock: 
     let needs_successor = timeout.is_some_and(|timeout| !timeout.is_zero());
     let code = if needs_successor && !is_done { ExitCode::Degraded } else { ExitCode::Success };
 
-    let failed = if is_done || matches!(end, End::NotAwaited) { Vec::new() } else { others(&control, next).await };
+    let needs_reason = !is_done && !matches!(end, End::NotAwaited);
+    let Faults { replicas: failed, is_alone, .. } =
+        if needs_reason { others(&control, next).await } else { Faults::default() };
+
     let mut sentences = vec![accepted];
     sentences.extend(end.sentence(to.as_ref(), &failed));
     sentences.extend(app_fault.map(|fault| format!("the leader does not serve yet: {fault}")));
     sentences.extend(failed.iter().map(|ReplicaFault { identity, fault }| format!("{identity}: {fault}")));
-    if to.is_none() && next.is_some_and(|next| next.leading) {
+    if to.is_none() && next.is_some_and(|next| next.leading) && !is_alone {
         sentences.push(NAME_THE_SUCCESSOR.to_owned());
     }
     if output == Output::Text {
@@ -88,9 +91,9 @@ impl End {
 }
 
 /// Returns the faults of the replicas other than the leader, which explain why one of them does not lead.
-async fn others(control: &ControlAddress, leader: Option<&Report>) -> Vec<ReplicaFault> {
-    let mut faults = control::faults(control).await.replicas;
-    faults.retain(|it| leader.and_then(|leader| leader.holder.as_ref()) != Some(&it.identity));
+async fn others(control: &ControlAddress, leader: Option<&Report>) -> Faults {
+    let mut faults = control::faults(control).await;
+    faults.replicas.retain(|it| leader.and_then(|leader| leader.holder.as_ref()) != Some(&it.identity));
     faults
 }
 

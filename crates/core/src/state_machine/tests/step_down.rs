@@ -57,3 +57,19 @@ fn an_involuntary_resignation_ends_the_extends_of_a_voluntary_one_and_releases_n
     assert_eq!(harness.rounds(Op::Extend), extends);
     assert_eq!(harness.released(), []);
 }
+
+#[test]
+fn a_leader_steps_down_after_exactly_the_allowed_number_of_failed_extends() {
+    for allowed in 1..=3 {
+        let mut config = TimingConfig::with_ttl(ms(8000));
+        config.max_failed_extends = allowed;
+        let mut harness = Harness::with(3, false, &config).lead();
+
+        // No node answers, so each round times out.
+        while harness.ended().is_none() {
+            harness.sleep(ms(10));
+        }
+        assert_eq!(harness.ended(), Some(StepDown::MaxFailedExtends));
+        assert_eq!(harness.rounds(Op::Extend), allowed as usize);
+    }
+}
