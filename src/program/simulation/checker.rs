@@ -120,6 +120,7 @@ impl Checker {
             }
             past.trace.record(replica.pod);
             past.may_have_entered |= replica.pod.object.is_endpoint(self.setup);
+            check_drain_is_silent(replica, past)?;
         }
 
         self.follow_leader(replicas, now)?;
@@ -353,15 +354,6 @@ impl Checker {
             });
         }
 
-        let trace = &self.pasts[term.replica].trace;
-        let is_draining = trace.always(SETTLES_IN, |sample| sample.pod.is_draining());
-        if is_draining && !trace.always(TERMINATION_GRACE, Sample::is_known_deleted) {
-            let reason = sidecar.unready();
-            return ensure(reason.is_none(), Property::Reports, || {
-                format!("{} drains, but reports {reason:?}", pod.name)
-            });
-        }
-
         let is_overdue = now.since(term.complete_at) >= self.setup.usable_grace().max(FIRST_CONFIRMATION);
         if !is_overdue || term.reported_at == Some(now) {
             return Ok(());
@@ -385,4 +377,15 @@ impl Checker {
         self.limits.insert(limit);
         Ok(())
     }
+}
+
+/// Checks that a replica which drains does not report itself unready, until its termination grace period has passed.
+fn check_drain_is_silent(replica: &Replica, past: &Past) -> Verdict {
+    let is_draining = past.trace.always(SETTLES_IN, |sample| sample.pod.is_draining());
+    if !is_draining || past.trace.always(TERMINATION_GRACE, Sample::is_known_deleted) {
+        return Ok(());
+    }
+
+    let reason = replica.sidecar.as_ref().and_then(Sidecar::unready);
+    ensure(reason.is_none(), Property::Reports, || format!("{} drains, but reports {reason:?}", replica.pod.name))
 }

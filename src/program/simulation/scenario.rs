@@ -35,6 +35,8 @@ pub(super) const DEFECTS: [Option<Fault>; 4] =
 pub(super) enum Ending {
     Resign,
     SidecarDies,
+    /// The pod is deleted, and its app has closed its port.
+    Deletion,
 }
 
 /// The fault during a rollout.
@@ -61,8 +63,12 @@ pub(super) enum Scenario {
     StalledKubelet(Ending),
     /// The leader's pod is deleted, with an app grace that is shorter than its termination.
     Deletion(Shutdown),
+    StandbyDeletion,
     /// Two pods of a new revision replace the standbys. The revision has the defect for good.
-    Rollout { defect: Option<Fault>, disturbance: Disturbance },
+    Rollout {
+        defect: Option<Fault>,
+        disturbance: Disturbance,
+    },
     /// For an hour, each pod has the fault whenever it gets traffic.
     FollowsTraffic(Fault),
     /// For an hour, no pod is Ready, with a short app grace.
@@ -83,7 +89,8 @@ impl Scenario {
         }
 
         all.extend(API_FAULTS.map(Self::InAllAfterResign));
-        all.extend([Self::Blips, Self::StalledKubelet(Ending::Resign), Self::StalledKubelet(Ending::SidecarDies)]);
+        all.extend([Self::Blips, Self::StandbyDeletion]);
+        all.extend([Ending::Resign, Ending::SidecarDies, Ending::Deletion].map(Self::StalledKubelet));
 
         // The chart sets the selector exactly if the sidecar reads its pod.
         if setup.allows_revision() && setup.has_selector == setup.reads_status() {
@@ -129,6 +136,7 @@ impl Scenario {
             | Self::InAll(_)
             | Self::InAllAfterResign(_)
             | Self::Blips
+            | Self::StandbyDeletion
             | Self::StalledKubelet(_)
             | Self::FollowsTraffic(_) => setup,
         }
@@ -161,7 +169,15 @@ impl Scenario {
                 match ending {
                     Ending::Resign => world.resign()?,
                     Ending::SidecarDies => world.set_fault(leader, Fault::SidecarDies, true),
+                    Ending::Deletion => {
+                        world.delete(leader, Shutdown::Graceful);
+                        world.set_fault(leader, Fault::AppClosesPort, true);
+                    }
                 }
+                world.run(FAULT_LASTS)?;
+            }
+            Self::StandbyDeletion => {
+                world.delete(usize::from(leader == 0), Shutdown::Graceful);
                 world.run(FAULT_LASTS)?;
             }
             Self::Deletion(shutdown) => {

@@ -22,7 +22,8 @@ pub(super) enum Property {
     ResignMoves,
     /// Handovers with the cause `unreachable` are rare.
     HandoverRate,
-    /// A leader reports itself unready if its pod lacks a label or condition, and not while it serves or drains.
+    /// A leader reports itself unready if its pod lacks a label or condition, and not while it serves. No replica
+    /// does so while it drains.
     Reports,
 }
 
