@@ -33,6 +33,10 @@ spec:
       expression: "object.status.?conditions.orValue([]).filter(c, c.type == 'redleader.dev/leader')"
     - name: oldOurs
       expression: "oldObject.status.?conditions.orValue([]).filter(c, c.type == 'redleader.dev/leader')"
+    - name: ready
+      expression: "object.status.?conditions.orValue([]).filter(c, c.type == 'Ready')"
+    - name: oldReady
+      expression: "oldObject.status.?conditions.orValue([]).filter(c, c.type == 'Ready')"
   validations:
     - expression: >-
         variables.labels.all(k, k == 'redleader.dev/role' || (k in variables.oldLabels && variables.labels[k] == variables.oldLabels[k]))
@@ -54,9 +58,17 @@ spec:
         && variables.oldStatus.all(k, k == 'conditions' || k in variables.status)
       message: redleader's account may change nothing of a pod's status but its condition
     - expression: >-
-        object.status.?conditions.orValue([]).filter(c, c.type != 'redleader.dev/leader')
-        == oldObject.status.?conditions.orValue([]).filter(c, c.type != 'redleader.dev/leader')
+        object.status.?conditions.orValue([]).filter(c, !(c.type in ['redleader.dev/leader', 'Ready']))
+        == oldObject.status.?conditions.orValue([]).filter(c, !(c.type in ['redleader.dev/leader', 'Ready']))
       message: redleader's account may change no condition but redleader.dev/leader
+    - expression: >-
+        variables.ready == variables.oldReady || (
+        !variables.own
+        && variables.oldReady.map(c, c.status) == ['True'] && variables.ready.map(c, c.status) == ['False']
+        && variables.oldOurs.map(c, c.status) == ['False'] && variables.ours == variables.oldOurs)
+      message: >-
+        redleader's account may change no condition but redleader.dev/leader, and Ready only from True to False on another
+        pod whose redleader.dev/leader is False
     - expression: >-
         variables.own || (
         object.spec.serviceAccountName == request.userInfo.username.split(':')[3]

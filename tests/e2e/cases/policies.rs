@@ -208,6 +208,8 @@ fn other_pod_trials<'a>(leader: &'a str, standby: &'a str, foreign: &'a str) -> 
 /// without this binding and the hook's binding.
 pub fn assert_other_patches_denied(release: &Release<'_>, policy: &str, binding: &str) {
     let (leader, standbys) = leader_and_standbys(release);
+    // A patch that changes nothing is always allowed.
+    wait_until("all pods are Ready", LONG, || release.ready().len() == 3);
     let foreign = format!("{}-nodes-0", release.name);
     release.cluster.kubectl(&["label", "pod", "-n", &release.name, &foreign, &format!("{ROLE}=leader")]);
     release.cluster.kubectl(&["annotate", "pod", "-n", &release.name, &foreign, &format!("{TOKEN}=1")]);

@@ -47,8 +47,8 @@ pub fn spared(cluster: &Cluster) {
     let shared = install(cluster, "spared-shared", 2, &[GATED, "nodeSelector.kubernetes\\.io/hostname=node2"]);
     let unready = install(cluster, "spared-unready", 2, &[GATED]);
 
-    // The policy of an earlier chart denies the patch.
-    let old_chart = chart_of(Released::newest_without("stale-ready"));
+    // The policy of this release denies the patch.
+    let old_chart = chart_of(Released::named("0.10.0").expect("a release"));
     let app = prepare(cluster, "spared-denied", 2, &[GATED, POLICY]);
     must_succeed("helm install", app.release.put("install", &old_chart, &[]));
     app.release.settle(2);
