@@ -8,6 +8,7 @@ mod compatibility;
 mod examples;
 mod defaults;
 mod handover;
+mod hooks;
 mod monitoring;
 mod probes;
 mod published;

@@ -117,6 +117,8 @@ dir /data
 appendonly yes
 # After a rollback, an older server could not load the snapshot format of Valkey 9 from a persistent volume.
 aof-use-rdb-preamble no
+# The readiness probe allows no time to load the file, and the default of 64 MB can take seconds.
+auto-aof-rewrite-min-size 8mb
 save ""
 maxmemory-policy noeviction
 maxclients 4096

@@ -21,8 +21,11 @@ app.kubernetes.io/component: errand
     "helm.sh/hook" .hook
     "helm.sh/hook-weight" (.weight | default "0")
     "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
-  {{- /* Only the RBAC objects have a weight, and they have no log. */ -}}
-  {{- if not .weight -}}
+  {{- /*
+  Only the RBAC objects have a weight, and they have no log. Flux's helm-controller crashes on this annotation if the
+  hook fails (fluxcd/helm-controller#1562). Unlike Helm's command, it embeds Helm without a Git commit.
+  */ -}}
+  {{- if and (not .weight) .context.Capabilities.HelmVersion.GitCommit -}}
     {{- $_ := set $hook "helm.sh/hook-output-log-policy" "hook-failed" -}}
   {{- end -}}
 

@@ -122,3 +122,10 @@ fn a_bundled_node_starts_with_an_empty_or_zeroed_manifest() {
         wait_until("the loss is logged", SOON, || node.log().contains("starting without data"));
     }
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_bundled_node_keeps_its_append_only_file_quick_to_load() {
+    let answer = Node::start("", None).ask("first", "CONFIG GET auto-aof-rewrite-min-size");
+    assert_eq!(answer.lines().last(), Some("8388608"));
+}

@@ -1,0 +1,31 @@
+//! The annotations of the chart's hooks.
+
+use std::process::Command;
+
+use crate::compatibility::{MAIN, render};
+use test_support::TempDir;
+
+/// Renders a hook's metadata as a Helm with the given Git commit does, because no flag overrides that capability.
+const PROBE: &str = r#"
+{{- $capabilities := dict "HelmVersion" (dict "GitCommit" .Values.podAnnotations.commit) -}}
+{{- $context := dict "Capabilities" $capabilities "Chart" .Chart "Release" .Release "Values" .Values -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "redleader.hookMetadata" (dict "context" $context "name" "probe" "hook" "post-install") | nindent 2 }}
+"#;
+
+#[test]
+#[ignore = "needs Helm"]
+fn only_helms_command_is_asked_to_print_the_log_of_a_failed_hook() {
+    let chart = TempDir::new();
+    assert!(Command::new("cp").args(["-r", &format!("{MAIN}/.")]).arg(chart.path()).status().unwrap().success());
+    chart.write("templates/probe.yaml", PROBE);
+
+    for (commit, is_annotated) in [("3e5ed4b", true), ("", false)] {
+        let values = format!("app.image=web,podAnnotations.commit={commit}");
+        let output = render(chart.path().to_str().unwrap(), &[&values]).unwrap();
+        let probe = output.split("\n---\n").find(|document| document.contains("templates/probe.yaml")).unwrap();
+        assert_eq!(probe.contains("helm.sh/hook-output-log-policy"), is_annotated, "{probe}");
+    }
+}
