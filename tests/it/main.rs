@@ -46,6 +46,7 @@ mod network {
     mod idle_flows;
     mod nodes;
     mod resets;
+    mod shared_name;
     mod silent_flows;
     mod start_order;
     mod tls;

@@ -5,6 +5,7 @@
 
 mod connection;
 mod credentials;
+mod role;
 mod dial;
 mod erase;
 mod handshake;

@@ -1,4 +1,4 @@
-//! Connects to a node: DNS resolution, TCP or Unix socket, and TLS. One timeout covers all steps.
+//! Connects to a node: DNS resolution, TCP or Unix socket, TLS, and the choice of the primary. One timeout covers all steps.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -12,7 +12,8 @@ use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::backend::redis::error::{self, Failure};
 use crate::backend::redis::node::resolver::Resolver;
-use crate::backend::redis::node::settings::TlsFiles;
+use crate::backend::redis::node::role::is_redis_replica;
+use crate::backend::redis::node::settings::{NodeSettings, TlsFiles};
 use crate::backend::redis::node::tls;
 use crate::backend::redis::node::wire::Wire;
 use crate::backend::redis::url::{Endpoint, NodeUrl};
@@ -70,21 +71,57 @@ pub(crate) enum Reached {
 
 /// Connects to a node.
 pub(super) async fn dial(
-    url: &NodeUrl,
-    files: &TlsFiles,
+    settings: &NodeSettings,
     resolver: &mut Resolver,
     budget: Budget,
 ) -> Result<(Wire, Reached), Failure> {
-    match &url.endpoint {
+    match &settings.url.endpoint {
         Endpoint::Unix(path) => Ok((connect_unix(path, budget).await?, Reached::Unix)),
         Endpoint::Tcp { host, port, tls } => {
             let look_up = resolver.resolve(host, *port, budget.left() / DNS_FALLBACK_DIVISOR);
             let addresses = budget.wait(Kind::Dns, "the name's look-up", look_up).await;
             let addresses = addresses.map_err(|failure| if may_open_files() { failure } else { out_of_files() })?;
-            let (stream, address) = connect_tcp(&addresses, budget).await?;
-            Ok((secure(stream, host, *tls, files, budget).await?, Reached::Tcp(address)))
+            find_primary(&addresses, host, *tls, settings, budget).await
         }
     }
+}
+
+/// Tries the addresses in order, and skips one only if TCP fails or its server reports that it is a Redis replica.
+/// After any other failure that server may be a primary, and the next address could lead to a second one.
+///
+/// Without a primary, it returns a connection to a Redis replica, whose role the caller's handshake then reports.
+async fn find_primary(
+    addresses: &[SocketAddr],
+    host: &str,
+    with_tls: bool,
+    settings: &NodeSettings,
+    budget: Budget,
+) -> Result<(Wire, Reached), Failure> {
+    let mut failure = Failure::new(Kind::Dns, "the name has no address");
+    let mut redis_replica = None;
+
+    for (at, address) in addresses.iter().enumerate() {
+        // Each address gets a share of the time, because it may drop packets. The Redis replica's handshake needs one.
+        let untried = addresses.len() - at;
+        let stream = match connect_tcp(*address, untried + usize::from(redis_replica.is_some()), budget).await {
+            Ok(stream) => stream,
+            Err(error) => {
+                failure = error;
+                continue;
+            }
+        };
+        let mut wire = secure(stream, host, with_tls, &settings.tls, budget).await?;
+
+        // The last address leaves no choice, so a name with only one sends nothing more.
+        let is_skipped = untried > 1
+            && budget.wait(Kind::Timeout, "the server's first answer", is_redis_replica(&mut wire, settings)).await?;
+        if !is_skipped {
+            return Ok((wire, Reached::Tcp(*address)));
+        }
+        redis_replica.get_or_insert((wire, Reached::Tcp(*address)));
+    }
+
+    redis_replica.ok_or(failure)
 }
 
 /// Returns false if file descriptors are exhausted, which `getaddrinfo` misreports as an unknown name.
@@ -105,7 +142,7 @@ pub(super) async fn dial_again(
 ) -> Result<Wire, Failure> {
     match (&url.endpoint, reached) {
         (Endpoint::Tcp { host, tls, .. }, Reached::Tcp(address)) => {
-            let (stream, _) = connect_tcp(&[*address], budget).await?;
+            let stream = connect_tcp(*address, 1, budget).await?;
             secure(stream, host, *tls, files, budget).await
         }
         (Endpoint::Unix(path), Reached::Tcp(_) | Reached::Unix) => connect_unix(path, budget).await,
@@ -118,23 +155,16 @@ async fn connect_unix(path: &Path, budget: Budget) -> Result<Wire, Failure> {
     Ok(Wire::new(budget.wait(Kind::Timeout, "the connection", connect).await?))
 }
 
-/// Tries the addresses in order. Each gets a share of the time, because the first one may drop packets.
-async fn connect_tcp(addresses: &[SocketAddr], budget: Budget) -> Result<(TcpStream, SocketAddr), Failure> {
-    let mut failure = Failure::new(Kind::Dns, "the name has no address");
-    for (at, address) in addresses.iter().enumerate() {
-        let connect = async { TcpStream::connect(address).await.map_err(|error| Failure::from_io(&error)) };
-        let shares = u32::try_from(addresses.len() - at).unwrap_or(u32::MAX);
-        match budget.share(shares, Kind::Timeout, "the connection", connect).await {
-            Ok(stream) => {
-                // A release may follow an unanswered acquire, and Nagle's algorithm must not delay it.
-                stream.set_nodelay(true).map_err(|error| Failure::from_io(&error))?;
-                keep_alive(&stream).map_err(|error| Failure::from_io(&error.into()))?;
-                return Ok((stream, *address));
-            }
-            Err(error) => failure = Failure::new(error.kind, format!("{address}: {}", error.text)),
-        }
-    }
-    Err(failure)
+/// Connects within 1/`shares` of the remaining time.
+async fn connect_tcp(address: SocketAddr, shares: usize, budget: Budget) -> Result<TcpStream, Failure> {
+    let connect = async { TcpStream::connect(address).await.map_err(|error| Failure::from_io(&error)) };
+    let connected = budget.share(u32::try_from(shares).unwrap_or(u32::MAX), Kind::Timeout, "the connection", connect);
+    let stream = connected.await.map_err(|error| Failure::new(error.kind, format!("{address}: {}", error.text)))?;
+
+    // A release may follow an unanswered acquire, and Nagle's algorithm must not delay it.
+    stream.set_nodelay(true).map_err(|error| Failure::from_io(&error))?;
+    keep_alive(&stream).map_err(|error| Failure::from_io(&error.into()))?;
+    Ok(stream)
 }
 
 /// Enables TCP keepalive. With a long TTL, firewalls would otherwise drop the idle connection.

@@ -116,7 +116,7 @@ pub(super) async fn log_in(wire: &mut Wire, settings: &NodeSettings) -> Result<(
 /// Connects, authenticates and selects the database, for commands outside an election.
 pub(super) async fn connect(settings: &NodeSettings) -> Result<Wire, Failure> {
     let budget = Budget::new(settings.connect_timeout);
-    let (mut wire, _) = dial(&settings.url, &settings.tls, &mut Resolver::default(), budget).await?;
+    let (mut wire, _) = dial(settings, &mut Resolver::default(), budget).await?;
     budget.wait(Kind::Timeout, "AUTH", log_in(&mut wire, settings)).await?;
     if settings.url.has_database() {
         let number = settings.url.db.to_string();

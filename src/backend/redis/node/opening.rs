@@ -35,7 +35,7 @@ impl Opening {
         self.connecting = Some(Box::pin(async move {
             let budget = Budget::new(settings.connect_timeout);
             let result = async {
-                let (mut wire, reached) = dial::dial(&settings.url, &settings.tls, &mut resolver, budget).await?;
+                let (mut wire, reached) = dial::dial(&settings, &mut resolver, budget).await?;
                 let handshake = handshake::handshake(&mut wire, &settings, &scripts);
                 let server = budget.wait(Kind::Timeout, "the server's first answer", handshake).await?;
                 Ok((wire, reached, server))

@@ -91,7 +91,7 @@ impl Probe {
         quarantine: Duration,
     ) -> Result<(Self, Facts), Failure> {
         let budget = Budget::new(settings.connect_timeout);
-        let (mut wire, reached) = dial(&settings.url, &settings.tls, &mut Resolver::default(), budget).await?;
+        let (mut wire, reached) = dial(settings, &mut Resolver::default(), budget).await?;
         let profile = Profile::read(&mut wire, settings, scripts);
         let mut profile = budget.wait(Kind::Timeout, "the server's first answer", profile).await?;
 

@@ -26,7 +26,7 @@ impl<'a> Caller<'a> {
         let budget = Budget::new(node.connect_timeout);
         let (mut wire, endpoint) = match &callee.reached {
             Some(reached) => (dial_again(&node.url, &node.tls, reached, budget).await?, reached.clone()),
-            None => dial(&node.url, &node.tls, &mut Resolver::default(), budget).await?,
+            None => dial(node, &mut Resolver::default(), budget).await?,
         };
 
         budget.wait(Kind::Timeout, "the server's first answer", log_in(&mut wire, node)).await?;
