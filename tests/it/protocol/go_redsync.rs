@@ -189,3 +189,24 @@ fn at(event: &Json) -> u64 {
 fn value(event: &Json) -> String {
     event["value"].as_str().unwrap_or_else(|| panic!("no value in {event}")).to_owned()
 }
+
+/// The Redis node is new to the lock, so it reports the rest of its quarantine as the time left of a shorter key.
+#[test]
+#[ignore = "needs redis-server"]
+fn only_a_foreign_key_that_outlasts_the_quarantine_makes_it_grow() {
+    let servers = Servers::start(1);
+    for (expiry_ms, grows) in [("3000", false), ("30000", true)] {
+        let lock = format!("foreign-{expiry_ms}");
+        servers[0].cli(&["SET", &lock, "another-client", "PX", expiry_ms]);
+        let replica = test_support::ReplicaOptions::new(&lock, "a", &servers.urls()).start();
+        wait_until("the replica sees the key", SOON, || replica.leader_json()["holderKind"] == "foreign");
+
+        if grows {
+            replica.wait_for_message("quarantine grew", 1, SOON);
+            assert!(replica.leader_json()["quarantineMs"].as_u64() > Some(30_000));
+        } else {
+            assert_eq!(replica.leader_json()["quarantineMs"], 8800);
+            assert!(replica.logged("quarantine grew").is_empty());
+        }
+    }
+}

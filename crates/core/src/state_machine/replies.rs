@@ -90,9 +90,17 @@ impl Core {
 
         let is_held = matches!(answer.verdict, Verdict::Seen | Verdict::Held | Verdict::LostOwner);
         let is_held_by_replica = answer.owner_token.is_some() && answer.verdict != Verdict::LostOver;
+
+        // A lock check of a quarantined node reports the end of the quarantine instead, unless the key lasts longer.
+        let may_be_quarantine =
+            |left| answer.verdict == Verdict::Seen && answer.quarantined && left <= self.timing().quarantine();
+
         let ttl = if is_held_by_replica {
             answer.ttl
-        } else if is_held && let Some(left) = answer.left {
+        } else if is_held
+            && let Some(left) = answer.left
+            && !may_be_quarantine(left)
+        {
             // A key of another program reveals its remaining time, but not its TTL.
             known.max(left.min(self.timing().max_foreign_ttl()))
         } else if is_held || answer.quarantined {
