@@ -11,6 +11,9 @@ use redleader::{Elector, Nodes};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    // redleader reports its errors, such as a wrong password, through `tracing`.
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+
     let nodes = Nodes::new(std::env::args().skip(1))?;
     let elector = Elector::on("nightly-report", &nodes).start()?;
 

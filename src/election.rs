@@ -1,8 +1,6 @@
 //! Leader election for Rust programs: several replicas run, and only the leader does the work that must not run twice.
 //!
-//! ```no_run
-#![doc = include_str!("../examples/election.rs")]
-//! ```
+//! The [front page](crate) has a complete program.
 //!
 //! # Guarantees
 //!

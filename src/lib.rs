@@ -4,10 +4,34 @@
 //! ```toml
 //! [dependencies]
 //! redleader = { git = "URL of this repository", default-features = false }
+//! tokio = { version = "1", features = ["macros", "rt", "time"] }
+//! tracing-subscriber = "0.3"
 //! ```
 //!
 //! ```no_run
-#![doc = include_str!("../examples/election.rs")]
+//! use std::time::Duration;
+//!
+//! use redleader::{Elector, Nodes};
+//!
+//! #[tokio::main(flavor = "current_thread")]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     // redleader reports its errors, such as a wrong password, through `tracing`.
+//!     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+//!
+//!     let nodes = Nodes::new(["redis://redis-a:6379", "redis://redis-b:6379", "redis://redis-c:6379"])?;
+//!     let elector = Elector::on("nightly-report", &nodes).start()?;
+//!
+//!     elector.lead(report).await?;
+//!     Ok(())
+//! }
+//!
+//! async fn report(token: u64) {
+//!     let mut minutes = tokio::time::interval(Duration::from_secs(60));
+//!     loop {
+//!         minutes.tick().await;
+//!         println!("reporting under token {token}");
+//!     }
+//! }
 //! ```
 //!
 //! * [`election`] elects a leader and gives it a fencing token.
@@ -22,7 +46,7 @@
 //!   environments. Library users should turn it off.
 //! * `lease` adds [`Elector::on_lease`], and with it the `kube` crate. Your program must select a Kubernetes version
 //!   with a feature of `k8s-openapi` 0.29, even if it also uses another version of that crate.
-//! * `metrics` adds [`Elector::metrics`].
+//! * `metrics` adds [`Elector::metrics`] and [`Elector::election_metrics`].
 //!
 //! # Guarantee and limits
 //!

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use prometheus::process_collector::ProcessCollector;
+use prometheus::proto::MetricFamily;
 use prometheus::{Error, Registry, TextEncoder};
 
 use crate::clock::{self, Moment};
@@ -139,6 +140,17 @@ impl Metrics {
     /// Renders the body of `/metrics` at `now`. `last_tick` is the time at which the event loop last ran.
     #[must_use]
     pub fn render(&self, leadership: &Leadership, now: Moment, last_tick: Moment) -> String {
+        encode(&self.gather(leadership, now, last_tick))
+    }
+
+    /// Like [`Self::render`], but only with the families whose names begin with `redleader_`.
+    pub(crate) fn render_own(&self, leadership: &Leadership, now: Moment, last_tick: Moment) -> String {
+        let mut families = self.gather(leadership, now, last_tick);
+        families.retain(|family| family.name().starts_with("redleader_"));
+        encode(&families)
+    }
+
+    fn gather(&self, leadership: &Leadership, now: Moment, last_tick: Moment) -> Vec<MetricFamily> {
         let mut gauges = Gauges::default();
         gauges.set(definition::BUILD_INFO, &[env!("CARGO_PKG_VERSION")], 1.0);
         let has_rival = self.inner.has_rival.load(Ordering::Relaxed);
@@ -158,10 +170,13 @@ impl Metrics {
             families.insert(position, family);
         }
         series::drop_rare_buckets(&mut families);
-
-        // Encoding fails only for an inconsistent family. A scrape must not crash the leader over that.
-        TextEncoder::new().encode_to_string(&families).unwrap_or_else(|error| format!("# {error}\n"))
+        families
     }
+}
+
+fn encode(families: &[MetricFamily]) -> String {
+    // Encoding fails only for an inconsistent family. A scrape must not crash the leader over that.
+    TextEncoder::new().encode_to_string(families).unwrap_or_else(|error| format!("# {error}\n"))
 }
 
 impl Observer for Metrics {

@@ -35,6 +35,11 @@ impl ElectorMetrics {
         let (leadership, now) = watch.snapshot();
         self.0.render(&leadership, now, watch.last_tick())
     }
+
+    pub(super) fn render_own(&self, watch: &crate::driver::watch::Watch) -> String {
+        let (leadership, now) = watch.snapshot();
+        self.0.render_own(&leadership, now, watch.last_tick())
+    }
 }
 
 #[cfg(not(feature = "metrics"))]

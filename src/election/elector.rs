@@ -246,12 +246,22 @@ impl Elector {
 
     /// Returns the metrics in the Prometheus text format. Requires the `metrics` feature.
     ///
-    /// The text is a complete page that includes the `process_*` metrics, so serve it on a path of its own. Appending
-    /// it to an app's own process metrics, or to the text of a second elector, repeats metric families.
+    /// The text is a complete page that includes the `process_*` metrics, so serve it on a path of its own. If
+    /// your program has a Prometheus registry, append [`Self::election_metrics`] to that registry's text instead.
     #[cfg(feature = "metrics")]
     #[must_use]
     pub fn metrics(&self) -> String {
         self.counts.render(&self.watch)
+    }
+
+    /// Returns only the `redleader_*` metrics in the Prometheus text format, so that you can append them to your
+    /// program's own. Requires the `metrics` feature.
+    ///
+    /// The texts of two electors cannot be joined, because that repeats metric families, so serve each on its own path.
+    #[cfg(feature = "metrics")]
+    #[must_use]
+    pub fn election_metrics(&self) -> String {
+        self.counts.render_own(&self.watch)
     }
 
     /// Runs `work` whenever this replica is the leader, until `work` completes, and returns its output.

@@ -468,3 +468,18 @@ fn a_lost_node_is_logged_once_and_not_for_each_lock() {
         log.lines().filter(|line| line.contains("node has no vote") && line.contains(&lost)).collect();
     assert!((1..=3).contains(&lines.len()), "{} lines: {:#?}", lines.len(), &lines[..lines.len().min(5)]);
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn the_election_metrics_repeat_no_family_of_a_programs_own_registry() {
+    let nodes = Servers::start(1);
+    let elector = start("joined", "a", &nodes.urls());
+    wait_until("it leads", SLOW, || elector.is_leading());
+
+    let families =
+        |text: String| Vec::from_iter(text.lines().filter_map(|line| line.strip_prefix("# TYPE ")).map(str::to_owned));
+    let (expected, others): (Vec<String>, Vec<String>) =
+        families(elector.metrics()).into_iter().partition(|family| family.starts_with("redleader_"));
+    assert!(others.iter().any(|family| family.starts_with("process_")), "{others:?}");
+    assert_eq!(families(elector.election_metrics()), expected);
+}

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use crate::contract::documented;
 use test_support::locker::example;
-use test_support::{LONG, Process, Servers, assert_safe, eventually, run};
+use test_support::{Flavour, LONG, Process, Server, ServerOptions, Servers, assert_safe, eventually, run};
 
 /// Returns the command that runs the example on these nodes. Asserts that its code matches the page, except for the
 /// addresses.
@@ -43,4 +43,25 @@ fn the_report_is_written_under_the_lock_which_is_free_afterwards() {
     let node = nodes.iter().next().unwrap();
     assert!(node.cli(&["INFO", "commandstats"]).text().contains("cmdstat_set:calls=1,"));
     assert_eq!(node.cli(&["EXISTS", "nightly-report"]).int(), Some(0));
+}
+
+#[test]
+fn the_front_page_has_the_guides_program() {
+    let page: String = include_str!("../../../src/lib.rs")
+        .lines()
+        .filter_map(|line| line.strip_prefix("//!"))
+        .map(|line| format!("{}\n", line.strip_prefix(' ').unwrap_or(line)))
+        .collect();
+    assert!(page.contains(documented::example("docs/guides/rust.md", "Elect a leader").trim()), "{page}");
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn the_first_program_reports_a_wrong_password() {
+    let server = Server::start(Flavour::Redis70, ServerOptions::new().password("right"));
+    let mut command = example("election");
+    command.arg(format!("redis://:wrong@{}", server.address()));
+
+    let process = Process::start("election", command);
+    eventually("it names the error", LONG, || process.stderr().into_iter().find(|line| line.text.contains("auth")));
 }
