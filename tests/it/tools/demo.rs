@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::time::Duration;
 
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process};
 
 use test_support::{
     DemoPorts, Process, SOON, Servers, TempDir, assert_safe, binary, eventually, figure, run, wait_until,
@@ -177,6 +177,28 @@ fn the_demo_leaves_nothing_behind_after_any_signal() {
         wait_until("the demo's children have exited", SOON, || running() == 0);
         wait_until("nothing is left", SOON, || left_behind(&output()).is_empty());
     }
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn the_demo_says_why_the_lock_has_moved_unasked() {
+    let _ports = DemoPorts::claim();
+    let process = Process::start("demo", demo(&[]));
+    wait_until("a Redis node fails", LIMIT, || {
+        process.stdout().iter().any(|line| line.text.contains("Redis node fails"))
+    });
+
+    // For the leader, an overloaded host looks like Redis nodes that do not answer.
+    let is_server =
+        |pid: &u32| std::fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name.contains("-server"));
+    for pid in children(process.pid()).into_iter().filter(is_server) {
+        // The demo may have just killed this server.
+        let _ = kill_process(Pid::from_raw(pid.cast_signed()).unwrap(), Signal::STOP);
+    }
+
+    assert_eq!(process.wait_exit(LIMIT), 1);
+    let error = words(&process.stderr().into_iter().map(|line| line.text + "\n").collect::<String>());
+    assert!(error.contains("step-down reason: renew-timeout") && error.contains("overloaded host"), "{error}");
 }
 
 fn demo(args: &[&str]) -> Command {

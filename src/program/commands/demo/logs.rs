@@ -17,6 +17,7 @@ pub(super) struct Log {
     pub(super) elected: Vec<(Token, u64)>,
     /// The time of the last step-down, in milliseconds of boot time.
     pub(super) stepped_down: Option<u64>,
+    pub(super) step_down_reason: Option<String>,
     pub(super) last_line: Option<String>,
     /// True if the process could not bind one of its ports.
     pub(super) is_port_taken: bool,
@@ -48,7 +49,10 @@ impl Log {
         match json["message"].as_str() {
             Some("started") => self.has_started = true,
             Some("elected") => self.elected.extend(json["token"].as_u64().zip(at_ms)),
-            Some("stepped down") => self.stepped_down = at_ms,
+            Some("stepped down") => {
+                self.stepped_down = at_ms;
+                self.step_down_reason = json["reason"].as_str().map(str::to_owned);
+            }
             Some(_) | None => {}
         }
     }

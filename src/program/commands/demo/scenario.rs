@@ -199,7 +199,7 @@ impl<'a> Scenario<'a> {
         self.screen.section("The leader crashes")?;
         let old = self.leader();
         let wait = Wait::new(old.process, Duration::ZERO, format!("{} reports its deadline", old.name));
-        let deadline_ms = self.next_report(&wait).await?.valid_until_boot_ms.ok_or_else(|| lost(&old))?;
+        let deadline_ms = self.next_report(&wait).await?.valid_until_boot_ms.ok_or_else(|| self.lost(&old))?;
 
         let killed = clock::now();
         self.processes.kill(old.process).await?;
@@ -231,7 +231,7 @@ impl<'a> Scenario<'a> {
         let mut extends = 0;
         let mut valid_until = u64::MAX;
         while extends < EXTENDS {
-            let report = self.next_report(&wait).await?;
+            let report = self.next_report_under_leader(&wait).await?;
             let Some(until) = report.valid_until_boot_ms else { continue };
             if report.nodes[FAILED_NODE].up {
                 continue;
@@ -263,7 +263,7 @@ impl<'a> Scenario<'a> {
         // Until the leader detects the restart, it still reports the node's previous vote.
         let mut was_quarantined = false;
         loop {
-            let nodes = self.next_report(&wait).await?.nodes;
+            let nodes = self.next_report_under_leader(&wait).await?.nodes;
             if nodes[FAILED_NODE].quarantine_ms > 0 {
                 was_quarantined = true;
                 self.screen.countdown("quarantine", Duration::from_millis(nodes[FAILED_NODE].quarantine_ms))?;
@@ -308,7 +308,7 @@ impl<'a> Scenario<'a> {
     async fn wait_for_standby(&self, name: &str) -> Result<(), DemoError> {
         let leader = self.leader().name;
         let wait = Wait::new(self.replicas[name], self.timing.ttl(), format!("{name} reports that {leader} leads"));
-        while self.next_report(&wait).await?.holder.as_ref() != Some(&leader) {}
+        while self.next_report_under_leader(&wait).await?.holder.as_ref() != Some(&leader) {}
         Ok(())
     }
 
@@ -321,7 +321,20 @@ impl<'a> Scenario<'a> {
     fn check_leader(&self) -> Result<(), DemoError> {
         let leader = self.leader();
         let has_stepped_down = self.processes.log(leader.process).stepped_down.is_some();
-        if has_stepped_down || self.processes.elections() != self.shown { Err(lost(&leader)) } else { Ok(()) }
+        if has_stepped_down || self.processes.elections() != self.shown { Err(self.lost(&leader)) } else { Ok(()) }
+    }
+
+    /// Returns the error for a leadership that the demo has not ended.
+    fn lost(&self, leader: &Election) -> DemoError {
+        // A leader that the host has paused logs its step-down only after its successor's election.
+        let reason =
+            self.processes.log(leader.process).step_down_reason.unwrap_or_else(|| "none logged yet".to_owned());
+        DemoError(format!(
+            "{} lost leadership unexpectedly (step-down reason: {reason}): an overloaded host can stall for longer \
+             than the demo's TTL of {}, so try again, or use a longer --ttl",
+            leader.name,
+            seconds(self.timing.ttl())
+        ))
     }
 
     /// Waits for the next election, and records it as shown.
@@ -342,6 +355,13 @@ impl<'a> Scenario<'a> {
                 return Ok(report);
             }
         }
+    }
+
+    /// Like [`Self::next_report`], but fails at once if the leader has changed.
+    async fn next_report_under_leader(&self, wait: &Wait) -> Result<Report, DemoError> {
+        let report = self.next_report(wait).await;
+        self.check_leader()?;
+        report
     }
 
     /// Pauses before the next poll. Fails on timeout, or if a process has exited unexpectedly.
@@ -366,12 +386,6 @@ fn no_quorum(seen: &Observation) -> DemoError {
     let errors: String = failed.map(|node| format!("; {}: {}", node.node, node.advice().unwrap_or_default())).collect();
     let votes = format!("{} of {} can vote, {} required", seen.reachable(), seen.nodes.len(), seen.quorum());
     DemoError(format!("these Redis nodes cannot form a quorum: {votes}{errors}"))
-}
-
-/// Returns the error for a leader that stepped down although a quorum was available.
-fn lost(leader: &Election) -> DemoError {
-    let advice = "this host is too slow for this --ttl, so use a longer one";
-    DemoError(format!("{} lost leadership although a quorum of Redis nodes was left: {advice}", leader.name))
 }
 
 /// Returns the time until a quorum of nodes is out of quarantine, according to a replica's report.
