@@ -24,15 +24,14 @@ def exit_after(seconds: int) -> None:
 def run(name: str, unit: Callable[[psycopg.Connection], bool], limit: int = IDLE_SECONDS) -> None:
     """Calls `unit` until SIGTERM, and pauses whenever it returns False because nothing is due.
 
+    Only writes through the connection that `unit` gets are fenced, and rolled back after a failure.
     The process exits if a call takes longer than `limit` seconds.
     The fence stores the token under `name`, so no app with another lock may use the same one.
     """
     leader.set_up()
     exit_after(limit)
-    with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as db:
-        # A successor waits for the open transaction of a former leader, whose host may be lost.
-        db.execute(f"SET idle_in_transaction_session_timeout = '{IDLE_SECONDS}s'")
-
+    # Behind a pooler such as PgBouncer, a prepared statement or a session's setting would reach other clients.
+    with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True, prepare_threshold=None) as db:
         while not leader.is_stopping:
             # The fence waits for a former leader's unit, which may run for the limit and then idle as long.
             exit_after(2 * limit)
@@ -41,6 +40,8 @@ def run(name: str, unit: Callable[[psycopg.Connection], bool], limit: int = IDLE
             if (token := leader.token()) is not None:
                 try:
                     with db.transaction():
+                        # A successor waits for the open transaction of a former leader, whose host may be lost.
+                        db.execute(f"SET LOCAL idle_in_transaction_session_timeout = '{IDLE_SECONDS}s'")
                         db.execute("SELECT redleader_fence(%s, %s)", (name, token))
                         if not leader.is_stopping:
                             exit_after(limit)

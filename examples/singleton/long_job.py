@@ -9,7 +9,10 @@ import fenced
 
 
 def work(db: psycopg.Connection, job: int, step: int) -> None:
-    """Replace this with one step of your job, such as a batch of rows, for at most leader.UNIT_SECONDS."""
+    """Replace this with one step of your job, such as a batch of rows, for at most leader.UNIT_SECONDS.
+
+    Only writes through `db` are fenced.
+    """
     logging.info("begin step %d of job %d", step, job)
     time.sleep(0.3)
     db.execute("INSERT INTO batches VALUES (%s, %s)", (job, step))

@@ -18,7 +18,7 @@ SCHEDULE = os.environ.get("SCHEDULE", "0 3 * * *")
 
 
 def work(db: psycopg.Connection, slot: datetime) -> None:
-    """Replace this with your work, for at most fenced.WORK_SECONDS."""
+    """Replace this with your work, for at most fenced.WORK_SECONDS. Only writes through `db` are fenced."""
     logging.info("begin slot %d", slot.timestamp())
     time.sleep(0.3)
     db.execute("INSERT INTO reports VALUES (%s)", (slot,))

@@ -84,7 +84,7 @@ pub use nginx::Nginx;
 pub use overlap_meter::{OverlapMeter, Sample, count_proofs};
 pub use peer::Peer;
 pub use ports::{DemoPorts, Port};
-pub use postgres::Postgres;
+pub use postgres::{PgBouncer, Postgres};
 pub use process::{Line, Output, Process, run};
 pub use prometheus::{Prometheus, Series, promtool};
 pub use proxied::{ProxyPorts, leader_and_standby};

@@ -36,13 +36,13 @@ impl Postgres {
             chown.arg("postgres").arg(&home);
             assert_eq!(run("chown", chown, TIMEOUT).code, 0);
         }
-        let mut initdb = unprivileged("initdb");
+        let mut initdb = unprivileged(program("initdb"));
         initdb.args(["--username", "postgres", "--auth", "trust", "--no-sync", "--pgdata"]).arg(home.join("data"));
         let output = run("initdb", initdb, TIMEOUT);
         assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
         std::fs::write(home.join("data/pg_hba.conf"), "local all all trust\nhost all all all trust\n").unwrap();
 
-        let mut server = unprivileged("postgres");
+        let mut server = unprivileged(program("postgres"));
         server.arg(format!("--listen_addresses={address}"));
         server.args(["-c", "fsync=off", "-k"]).arg(&home).arg("-D").arg(home.join("data"));
         // Clients report their own errors, and the load tests cause thousands.
@@ -64,18 +64,65 @@ impl Postgres {
 
     /// Builds a `psql` command for `user` that prints results without decoration.
     pub fn client_as(&self, user: &str) -> Command {
-        let mut psql = Command::new(program("psql"));
-        psql.args(["--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--dbname"]);
-        psql.arg(format!("{} user={user}", self.connection()));
-        psql
+        client(&format!("{} user={user}", self.connection()))
     }
 
     fn try_query(&self, sql: &str) -> Option<String> {
-        let mut psql = self.client_as("postgres");
-        psql.args(["--command", sql]);
-        let output = run("psql", psql, TIMEOUT);
-        (output.code == 0).then(|| output.stdout.trim().to_owned())
+        try_query(&self.connection(), sql)
     }
+}
+
+/// A PgBouncer in transaction mode, which gives each transaction the next of its few server connections.
+#[derive(Debug)]
+pub struct PgBouncer {
+    connection: String,
+    _process: Process,
+}
+
+impl PgBouncer {
+    /// The largest number of server connections.
+    pub const POOL_SIZE: usize = 4;
+
+    /// Starts it on a Unix socket next to the server's.
+    pub fn before(postgres: &Postgres) -> Self {
+        let home = postgres.directory.join("home").display().to_string();
+        let settings = format!(
+            "[databases]\npostgres = host={home} user=postgres\n[pgbouncer]\nunix_socket_dir = {home}\n\
+             listen_port = 6432\nauth_type = any\npool_mode = transaction\nserver_round_robin = 1\n\
+             default_pool_size = {}\n",
+            Self::POOL_SIZE
+        );
+        let mut command = unprivileged("/usr/sbin/pgbouncer".into());
+        command.arg("--quiet").arg(postgres.directory.write("pgbouncer.ini", &settings));
+
+        let connection = format!("{} port=6432", postgres.connection());
+        let process = Process::start("pgbouncer", command);
+        eventually("PgBouncer answers", TIMEOUT, || try_query(&connection, "SELECT 1"));
+        Self { connection, _process: process }
+    }
+
+    /// Returns the connection string.
+    pub fn connection(&self) -> String {
+        self.connection.clone()
+    }
+
+    /// Like [`Postgres::query`], on the pool's next connection.
+    pub fn query(&self, sql: &str) -> String {
+        try_query(&self.connection, sql).unwrap_or_else(|| panic!("{sql} failed"))
+    }
+}
+
+fn client(connection: &str) -> Command {
+    let mut psql = Command::new(program("psql"));
+    psql.args(["--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--dbname", connection]);
+    psql
+}
+
+fn try_query(connection: &str, sql: &str) -> Option<String> {
+    let mut psql = client(connection);
+    psql.args(["--command", sql]);
+    let output = run("psql", psql, TIMEOUT);
+    (output.code == 0).then(|| output.stdout.trim().to_owned())
 }
 
 impl Drop for Postgres {
@@ -94,14 +141,14 @@ fn is_root() -> bool {
 }
 
 /// Builds a command that runs as the user `postgres` if we are root, because PostgreSQL does not run as root.
-fn unprivileged(name: &str) -> Command {
+fn unprivileged(program: PathBuf) -> Command {
     if !is_root() {
-        return Command::new(program(name));
+        return Command::new(program);
     }
     let mut command = Command::new("setpriv");
     // Changing the user clears the parent-death signal that the harness has set.
     command.args(["--reuid", "postgres", "--regid", "postgres", "--clear-groups", "--pdeathsig", "KILL", "--"]);
-    command.arg(program(name)).current_dir("/");
+    command.arg(program).current_dir("/");
     command
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use test_support::singleton::{Fault, Queue, Trial, assert_each_slot_once, database, python};
 use test_support::wait::wall_micros;
-use test_support::{LONG, Port, ReplicaOptions, Servers, figure, run, scale, wait_until};
+use test_support::{LONG, PgBouncer, Port, Postgres, ReplicaOptions, Servers, figure, run, scale, wait_until};
 
 /// Returns the shortest TTL that the guide allows in CI, and the default in the soak.
 fn ttl() -> Duration {
@@ -48,9 +48,13 @@ fn through_every_fault(words: &'static str, env: (&'static str, String), ttl: Du
 #[ignore = "needs PostgreSQL and Python's libraries: make test-all"]
 fn the_schedule_commits_each_slot_once_and_catches_up() {
     let postgres = database();
-    through_every_fault("examples/singleton/schedule.py", ("DATABASE_URL", postgres.connection()), ttl(), |trial| {
+    run_schedule(&postgres, postgres.connection());
+}
+
+fn run_schedule(postgres: &Postgres, connection: String) {
+    through_every_fault("examples/singleton/schedule.py", ("DATABASE_URL", connection), ttl(), |trial| {
         wait_until("it has caught up", 2 * LONG, || trial.finished().contains(&(wall_micros() / 1_000_000 - 1)));
-        assert_each_slot_once(&postgres, 1);
+        assert_each_slot_once(postgres, 1);
     });
 }
 
@@ -58,13 +62,40 @@ fn the_schedule_commits_each_slot_once_and_catches_up() {
 #[ignore = "needs PostgreSQL and Python's libraries: make test-all"]
 fn the_long_job_commits_each_step_once() {
     let postgres = database();
+    run_long_job(&postgres, postgres.connection());
+}
+
+fn run_long_job(postgres: &Postgres, connection: String) {
     postgres.query("INSERT INTO jobs (steps) VALUES (100000)");
-    through_every_fault("examples/singleton/long_job.py", ("DATABASE_URL", postgres.connection()), ttl(), |_| {
+    through_every_fault("examples/singleton/long_job.py", ("DATABASE_URL", connection), ttl(), |_| {
         postgres.query("UPDATE jobs SET steps = finished + 2");
         wait_until("the job ends", LONG, || postgres.query("SELECT finished = steps FROM jobs") == "t");
         let query = "SELECT count(*) = count(DISTINCT step), count(*) = (SELECT steps FROM jobs) FROM batches";
         assert_eq!(postgres.query(query), "t|t");
     });
+}
+
+fn behind_pgbouncer(run_example: fn(&Postgres, String)) {
+    let postgres = database();
+    let pooler = PgBouncer::before(&postgres);
+    run_example(&postgres, pooler.connection());
+
+    let left = "SELECT current_setting('idle_in_transaction_session_timeout'), count(*) FROM pg_prepared_statements";
+    for _ in 0..PgBouncer::POOL_SIZE {
+        assert_eq!(pooler.query(left), "0|0");
+    }
+}
+
+#[test]
+#[ignore = "needs PgBouncer: make soak"]
+fn the_schedule_works_behind_pgbouncer() {
+    behind_pgbouncer(run_schedule);
+}
+
+#[test]
+#[ignore = "needs PgBouncer: make soak"]
+fn the_long_job_works_behind_pgbouncer() {
+    behind_pgbouncer(run_long_job);
 }
 
 fn consume(ttl: Duration) {
