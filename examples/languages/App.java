@@ -6,6 +6,11 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.LongConsumer;
+import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
 
 class App {
@@ -29,7 +34,109 @@ class App {
         return match.find() ? Long.parseLong(match.group(1)) : 0;
     }
 
+    /**
+     * Runs the task with the fencing token whenever this replica leads, one call at a time, until the calling thread is
+     * interrupted and the task has ended. Interrupt it at SIGTERM, as main does. The task's thread is interrupted before
+     * another replica can lead. The task must then end within a second, or the whole process halts. An interrupt does
+     * not end socket I/O, so give each socket a shorter timeout.
+     */
+    static void whileLeading(LongConsumer task) {
+        final long tickMs = 50;
+        final long stopMs = 1000;
+        final LongSupplier clock = () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
+
+        // The token is 0 unless this replica leads. No other replica is elected before validUntil.
+        record Answer(long token, long validUntil) {}
+        var latest = new AtomicReference<>(new Answer(0, 0));
+
+        // The requests go on while an interrupted task stops, and never block the timers below.
+        var request = HttpRequest.newBuilder(LEADER.resolve("/leader?for=4s")).timeout(Duration.ofSeconds(1)).build();
+        var asking = Executors.newSingleThreadScheduledExecutor();
+        asking.scheduleWithFixedDelay(() -> {
+            long sent = clock.getAsLong();
+            try {
+                var response = SIDECAR.send(request, BodyHandlers.ofString());
+                var status = response.body();
+                if (response.statusCode() == 200) {
+                    long token = Pattern.compile("\"leading\":\\s*true").matcher(status).find() ? number(status, "token") : 0;
+                    // Two ticks are reserved for noticing the end of the validity, and for the exit.
+                    latest.set(new Answer(token, sent + number(status, "validForMs") - 2 * tickMs));
+                }
+            } catch (IOException | InterruptedException error) {
+                // The last answer stays valid.
+            }
+        }, 0, 250, TimeUnit.MILLISECONDS);
+
+        Thread worker = new Thread();
+        Answer held = latest.get();
+        boolean isEnding = false;
+        boolean isCancelled = false;
+        long stoppingMs = 0;
+        while (!isEnding || worker.isAlive()) {
+            long before = clock.getAsLong();
+            try {
+                Thread.sleep(tickMs);
+            } catch (InterruptedException interrupt) {
+                isEnding = true;
+            }
+            long now = clock.getAsLong();
+            Answer answer = latest.get();
+
+            if (!worker.isAlive()) {
+                if (!isEnding && answer.token() != 0 && answer.validUntil() - now > 2 * stopMs) {
+                    held = answer;
+                    isCancelled = false;
+                    stoppingMs = 0;
+                    worker = new Thread(() -> task.accept(answer.token()));
+                    worker.start();
+                }
+                continue;
+            }
+
+            if (answer.token() == held.token() && answer.validUntil() > held.validUntil()) {
+                held = answer;
+            }
+            if (isCancelled) {
+                // A pause of the process gives the task no time to stop, so it hardly counts.
+                stoppingMs += Math.min(now - before, 2 * tickMs);
+            } else if (isEnding || answer.token() != held.token() || held.validUntil() - now <= stopMs) {
+                isCancelled = true;
+                worker.interrupt();
+            }
+            if (stoppingMs >= stopMs - tickMs && now >= held.validUntil()) {
+                System.err.println("halting: the task has not stopped, and another replica may lead");
+                Runtime.getRuntime().halt(1); // unlike exit, it waits for no shutdown hook
+            }
+        }
+        asking.shutdownNow();
+    }
+
+    static void longTask(long token) {
+        try (var store = new Socket(System.getenv("STORE_HOST"), Integer.parseInt(System.getenv("STORE_PORT")))) {
+            for (int step = 0; step < 100; step++) { // a task of any length
+                store.getOutputStream().write((token + " work\n").getBytes(StandardCharsets.UTF_8));
+                Thread.sleep(100);
+            }
+        } catch (IOException | InterruptedException error) {
+            System.err.println("the task has ended early: " + error);
+        }
+    }
+
     public static void main(String[] args) throws IOException, InterruptedException {
+        if (args.length > 0 && args[0].equals("long")) {
+            var loop = new Thread(() -> whileLeading(App::longTask));
+            Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+                loop.interrupt();
+                try {
+                    loop.join();
+                } catch (InterruptedException interrupt) {
+                    Thread.currentThread().interrupt();
+                }
+            }));
+            loop.start();
+            return;
+        }
+
         int port = Integer.parseInt(System.getenv("STORE_PORT"));
         while (true) {
             long token = leaderToken();

@@ -2,13 +2,17 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"log"
 	"net"
 	"net/http"
 	"os"
+	"os/signal"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -47,7 +51,121 @@ func lead(token int64) error {
 	return nil
 }
 
+// whileLeading runs task whenever this replica leads, one call at a time, until ctx is done and the task has returned.
+// End ctx at SIGTERM, as main does. The task's context ends before another replica can lead. The task must then return
+// within a second, or the whole process exits.
+func whileLeading(ctx context.Context, task func(ctx context.Context, token int64)) {
+	const tick = 50 * time.Millisecond
+	const stopTime = time.Second
+
+	// The token is 0 unless this replica leads. No other replica is elected before validUntil.
+	type answer struct {
+		token      int64
+		validUntil time.Time
+	}
+	var latest atomic.Pointer[answer]
+	latest.Store(&answer{})
+
+	url := strings.TrimRight(cmp.Or(os.Getenv("REDLEADER_URL"), "http://127.0.0.1:9797"), "/") + "/leader?for=4s"
+	client := http.Client{Timeout: time.Second}
+	ask := func() {
+		sent := time.Now()
+		response, err := client.Get(url)
+		if err != nil {
+			return // the last answer stays valid
+		}
+		defer response.Body.Close()
+
+		var status struct {
+			Leading           bool
+			Token, ValidForMs int64
+		}
+		if response.StatusCode != http.StatusOK || json.NewDecoder(response.Body).Decode(&status) != nil {
+			return
+		}
+		if !status.Leading {
+			status.Token = 0
+		}
+		// Two ticks are reserved for noticing the end of the validity, and for the exit.
+		latest.Store(&answer{status.Token, sent.Add(time.Duration(status.ValidForMs)*time.Millisecond - 2*tick)})
+	}
+
+	// The requests go on while a cancelled task stops, and never block the timers below.
+	asking, stopAsking := context.WithCancel(context.Background())
+	defer stopAsking()
+	go func() {
+		for asking.Err() == nil {
+			ask()
+			time.Sleep(250 * time.Millisecond)
+		}
+	}()
+
+	run := func(held answer) {
+		taskCtx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		returned := make(chan struct{})
+		go func() {
+			defer close(returned)
+			task(taskCtx, held.token)
+		}()
+
+		var stoppingFor time.Duration
+		for {
+			before := time.Now()
+			select {
+			case <-returned:
+				return
+			case <-time.After(tick):
+			}
+
+			now := *latest.Load()
+			if now.token == held.token && now.validUntil.After(held.validUntil) {
+				held = now
+			}
+			if taskCtx.Err() != nil {
+				// A pause of the process gives the task no time to stop, so it hardly counts.
+				stoppingFor += min(time.Since(before), 2*tick)
+			} else if now.token != held.token || time.Until(held.validUntil) <= stopTime {
+				cancel()
+			}
+			if stoppingFor >= stopTime-tick && time.Until(held.validUntil) <= 0 {
+				log.Fatal("exiting: the task has not stopped, and another replica may lead")
+			}
+		}
+	}
+
+	for ctx.Err() == nil {
+		if now := *latest.Load(); now.token != 0 && time.Until(now.validUntil) > 2*stopTime {
+			run(now)
+		}
+		time.Sleep(tick)
+	}
+}
+
+func longTask(ctx context.Context, token int64) {
+	store, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(os.Getenv("STORE_HOST"), os.Getenv("STORE_PORT")))
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	defer store.Close()
+	for step := 0; step < 100 && ctx.Err() == nil; step++ { // a task of any length
+		if _, err := fmt.Fprintln(store, token, "work"); err != nil {
+			log.Print(err)
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == "long" {
+		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+		defer stop()
+		whileLeading(ctx, longTask)
+		return
+	}
+
 	for range time.Tick(100 * time.Millisecond) {
 		if token := leaderToken(); token != 0 {
 			if err := lead(token); err != nil {

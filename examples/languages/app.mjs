@@ -14,6 +14,106 @@ async function leaderToken() {
   }
 }
 
+/**
+ * Runs `task` whenever this replica leads, one call at a time, until `signal` aborts and the task has ended.
+ * Abort `signal` at SIGTERM, as below. The task's signal aborts before another replica can lead. The task must then end
+ * within a second, or the whole process exits. It must not block the event loop, which runs these timers too.
+ *
+ * @param {AbortSignal} signal
+ * @param {(signal: AbortSignal, token: number) => Promise<void>} task
+ */
+async function whileLeading(signal, task) {
+  const tickMs = 50;
+  const stopMs = 1000;
+  const url = new URL("/leader?for=4s", process.env.REDLEADER_URL ?? "http://127.0.0.1:9797");
+
+  // The token is 0 unless this replica leads. No other replica is elected before validUntil.
+  let latest = { token: 0, validUntil: 0 };
+  let isAsking = true;
+
+  // The requests go on while an aborted task stops, and never block the timers below.
+  async function keepAsking() {
+    while (isAsking) {
+      const sent = performance.now();
+      try {
+        const response = await fetch(url, { signal: AbortSignal.timeout(1000) });
+        const status = /** @type {{ leading: boolean, validForMs: number, token: number }} */ (await response.json());
+        // Two ticks are reserved for noticing the end of the validity, and for the exit.
+        const validUntil = sent + status.validForMs - 2 * tickMs;
+        if (response.ok) latest = { token: status.leading ? status.token : 0, validUntil };
+      } catch {
+        // The last answer stays valid.
+      }
+      await setTimeout(250);
+    }
+  }
+
+  async function run() {
+    let held = latest;
+    let stoppingMs = 0;
+    let tickedAt = performance.now();
+    const controller = new AbortController();
+
+    const timer = setInterval(() => {
+      const now = performance.now();
+      if (latest.token === held.token && latest.validUntil > held.validUntil) held = latest;
+      if (controller.signal.aborted) {
+        // A pause of the process gives the task no time to stop, so it hardly counts.
+        stoppingMs += Math.min(now - tickedAt, 2 * tickMs);
+      } else if (signal.aborted || latest.token !== held.token || held.validUntil - now <= stopMs) {
+        controller.abort();
+      }
+      if (stoppingMs >= stopMs - tickMs && now >= held.validUntil) {
+        console.error("exiting: the task has not stopped, and another replica may lead");
+        process.exit(1);
+      }
+      tickedAt = now;
+    }, tickMs);
+
+    try {
+      await task(controller.signal, held.token);
+    } catch (error) {
+      // Most APIs reject when their signal aborts.
+      if (!controller.signal.aborted) throw error;
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  keepAsking();
+  try {
+    while (!signal.aborted) {
+      if (latest.token !== 0 && latest.validUntil - performance.now() > 2 * stopMs) await run();
+      await setTimeout(tickMs);
+    }
+  } finally {
+    isAsking = false;
+  }
+}
+
+/**
+ * @param {AbortSignal} signal
+ * @param {number} token
+ */
+async function longTask(signal, token) {
+  const store = connect(Number(process.env.STORE_PORT), process.env.STORE_HOST);
+  try {
+    for (let step = 0; step < 100; step++) { // a task of any length
+      store.write(`${token} work\n`);
+      await setTimeout(100, null, { signal });
+    }
+  } finally {
+    store.destroy();
+  }
+}
+
+if (process.argv[2] === "long") {
+  const terminating = new AbortController();
+  process.once("SIGTERM", () => terminating.abort());
+  await whileLeading(terminating.signal, longTask);
+  process.exit(0);
+}
+
 while (true) {
   const token = await leaderToken();
   if (token !== null) {

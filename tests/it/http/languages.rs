@@ -1,5 +1,7 @@
 //! Lints the programs of examples/languages, and runs them unchanged alongside a sidecar.
 
+mod long_tasks;
+mod migration;
 mod overlap;
 mod sidecar;
 mod sockets;
@@ -94,6 +96,49 @@ fn python_reading_the_file_of_a_wrapper_never_overlaps() {
     overlap::never_overlaps(&file_reader(), &["sleep", "600"]);
 }
 
+/// Defines the tests of one sample's `whileLeading`.
+macro_rules! task_tests {
+    ($module:ident, $sample:ident, $reason:literal) => {
+        mod $module {
+            use super::long_tasks::{self, CHART_TIMERS};
+
+            #[test]
+            #[ignore = $reason]
+            fn never_overlap_with_the_default_timers() {
+                long_tasks::never_overlap(super::$sample, &[]);
+            }
+
+            #[test]
+            #[ignore = $reason]
+            fn never_overlap_with_the_charts_timers() {
+                long_tasks::never_overlap(super::$sample, CHART_TIMERS);
+            }
+
+            #[test]
+            #[ignore = $reason]
+            fn outlast_pauses_and_end_at_sigterm() {
+                long_tasks::outlast_pauses_and_end_at_sigterm(super::$sample);
+            }
+
+            #[test]
+            #[ignore = $reason]
+            fn exit_the_process_if_they_ignore_the_cancellation() {
+                long_tasks::exit_if_stubborn(super::$sample);
+            }
+        }
+    };
+}
+
+task_tests!(go_tasks, go, "needs Go: make test-all");
+task_tests!(node_js_tasks, node_js, "needs Node.js and TypeScript: make soak");
+task_tests!(java_tasks, java, "needs a JDK: make soak");
+
+#[test]
+#[ignore = "needs Go: make test-all"]
+fn go_redsync_replicas_move_to_the_sidecar_by_the_guide() {
+    migration::follow_the_guide(&go(Units::Task { steps: 100 }));
+}
+
 /// Reads the sources instead of running them, because another process on the host may own the default port.
 #[test]
 fn every_example_defaults_to_the_local_sidecar() {
@@ -109,6 +154,12 @@ enum Units {
     AsDocumented,
     /// The longest that the examples allow.
     Longest,
+    /// The task of `whileLeading`, which has this many steps of 100 ms.
+    Task {
+        steps: usize,
+    },
+    /// That task of 10 s, which ignores its cancellation.
+    StubbornTask,
 }
 
 /// Returns the example with this file name.
@@ -118,6 +169,15 @@ fn source(file: &str, units: Units) -> String {
     match units {
         Units::AsDocumented => text,
         Units::Longest => text.replace(unit, &unit.replace("(100", "(1000").replace("(0.1", "(1.0")),
+        Units::Task { steps } => text.replace("step < 100", &format!("step < {steps}")),
+        Units::StubbornTask => text
+            .replace(" && ctx.Err() == nil; step++", "; step++")
+            .replace("setTimeout(100, null, { signal })", "setTimeout(100)")
+            .replace("Thread.sleep(100);\n", "try { Thread.sleep(100); } catch (InterruptedException error) { }\n")
+            .replace(
+                "IOException | InterruptedException error) {\n            System",
+                "IOException error) {\n System",
+            ),
     }
 }
 
@@ -138,7 +198,7 @@ fn file_reader() -> Project {
 fn go(units: Units) -> Project {
     // With these flags it shares the compiled standard library with the other Go programs of the tests.
     const FLAGS: &str = "-trimpath -buildvcs=false -gcflags=all=-dwarf=false";
-    let mut project = Project::of("app.go", &source("app.go", units), "./app");
+    let mut project = Project::of("app.go", &source("app.go", units), "./app").with(units);
     project.environment.push(("CGO_ENABLED", "0".to_owned()));
     assert_eq!(project.check("gofmt -d app.go"), "");
     project.check(&format!("go vet {FLAGS} app.go"));
@@ -149,13 +209,13 @@ fn go(units: Units) -> Project {
 fn java(units: Units) -> Project {
     // A killed JVM would leave its performance data behind.
     let program = "java -XX:-UsePerfData -XX:TieredStopAtLevel=1 -cp . App";
-    let project = Project::of("App.java", &source("App.java", units), program);
+    let project = Project::of("App.java", &source("App.java", units), program).with(units);
     project.check("javac -Xlint:all -Werror App.java");
     project
 }
 
 fn node_js(units: Units) -> Project {
-    let project = Project::of("app.mjs", &source("app.mjs", units), "node app.mjs");
+    let project = Project::of("app.mjs", &source("app.mjs", units), "node app.mjs").with(units);
     std::os::unix::fs::symlink(cache().join("typescript/node_modules"), project.directory.join("node_modules"))
         .unwrap();
     project.check("node_modules/.bin/tsc --noEmit --checkJs --strict --skipLibCheck --module nodenext app.mjs");
@@ -254,6 +314,8 @@ struct Project {
     directory: TempDir,
     /// The command line that starts the program.
     program: &'static str,
+    /// The argument that selects the long task, if any.
+    argument: Option<&'static str>,
     /// True if it reads the leadership file instead of `/leader`.
     reads_file: bool,
     environment: Vec<(&'static str, String)>,
@@ -265,7 +327,11 @@ impl Project {
     fn of(file: &str, source: &str, program: &'static str) -> Self {
         let directory = TempDir::new();
         directory.write(file, source);
-        Self { directory, program, reads_file: false, environment: Vec::new(), proxy: Port::claim() }
+        Self { directory, program, argument: None, reads_file: false, environment: Vec::new(), proxy: Port::claim() }
+    }
+
+    fn with(self, units: Units) -> Self {
+        Self { argument: matches!(units, Units::Task { .. } | Units::StubbornTask).then_some("long"), ..self }
     }
 
     fn path(&self) -> &Path {
@@ -294,7 +360,7 @@ impl Project {
     fn start_with(&self, variable: &str, value: &str) -> App {
         let store = Store::start();
         let mut command = self.command(self.program);
-        command.env(variable, value);
+        command.args(self.argument).env(variable, value);
         command.env("STORE_HOST", "127.0.0.1").env("STORE_PORT", store.port().to_string());
         command.env("http_proxy", format!("http://{}", self.proxy.address()));
         command.env_remove("no_proxy").env_remove("NO_PROXY");
@@ -334,14 +400,14 @@ impl App {
         self.wait(&format!("work arrives with a token above {above}"), || {
             let token = sidecar.tokens().pop().filter(|token| *token > above)?;
             let connection = self.store.connections().pop()?;
-            (connection.is_open && connection.lines.len() >= 3 && connection.lines[0] == work(token)).then_some(token)
+            (connection.is_open() && connection.lines.len() >= 3 && connection.lines[0] == work(token)).then_some(token)
         })
     }
 
     #[track_caller]
     fn wait_until_closed(&self, because: &str) {
         self.wait(&format!("the app closes its connection, because {because}"), || {
-            self.store.connections().iter().all(|connection| !connection.is_open).then_some(())
+            self.store.connections().iter().all(|connection| !connection.is_open()).then_some(())
         });
     }
 }

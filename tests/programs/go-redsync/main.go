@@ -4,10 +4,12 @@
 //	peer contend  [flags] NAME ADDR…   lock, hold for -hold and unlock, until stdin ends or -locks times; with
 //	                                   -counter, count the holders on that server and read the key on all nodes
 //	peer wait     [flags] NAME ADDR…   wait in Lock with unlimited tries, then unlock
+//	peer tasks    [flags] NAME ADDR…   until stdin ends, run tasks of -hold each under the lock, extending it
+//	                                   every -extend (tasks.go)
 //	peer side     [flags] NAME ADDR…   one side of `make bench`, which serves requests from stdin (side.go)
 //	peer crowd    [flags] NAME ADDR…   -count contenders that lock for -hold each, for `make bench` (crowd.go)
 //
-// The first three modes print one JSON object per line. Times are on CLOCK_BOOTTIME, so tests can compare them with
+// The first four modes print one JSON object per line. Times are on CLOCK_BOOTTIME, so tests can compare them with
 // redleader's.
 package main
 
@@ -45,18 +47,18 @@ type settings struct {
 
 func main() {
 	modes := map[string]func(context.Context, settings) error{
-		"hold": hold, "contend": contend, "wait": wait, "side": side, "crowd": crowd,
+		"hold": hold, "contend": contend, "wait": wait, "tasks": tasks, "side": side, "crowd": crowd,
 	}
 	if len(os.Args) < 2 || modes[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: peer hold|contend|wait|side|crowd [flags] NAME ADDR...")
+		fmt.Fprintln(os.Stderr, "usage: peer hold|contend|wait|tasks|side|crowd [flags] NAME ADDR...")
 		os.Exit(64)
 	}
 	var s settings
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
 	flags.DurationVar(&s.ttl, "ttl", 8*time.Second, "expiry of the lock")
-	flags.DurationVar(&s.hold, "hold", 100*time.Millisecond, "contend, crowd: how long it is held each time")
+	flags.DurationVar(&s.hold, "hold", 100*time.Millisecond, "contend, tasks, crowd: how long it is held each time")
 	flags.DurationVar(&s.atMost, "for", time.Hour, "end after this long")
-	flags.DurationVar(&s.extend, "extend", 0, "hold: extend this often; 0 never")
+	flags.DurationVar(&s.extend, "extend", 0, "hold, tasks: extend this often; 0 never")
 	flags.IntVar(&s.locks, "locks", 0, "contend: end after so many; 0 never")
 	flags.DurationVar(&s.retry, "retry", 0, "contend: retry after up to this long, and pause as long after each lock; 0 as the library does")
 	flags.StringVar(&s.counter, "counter", "", "contend: address of a server that counts who is inside")

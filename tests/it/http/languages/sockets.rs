@@ -26,7 +26,14 @@ pub struct Connection {
     pub lines: Vec<String>,
     /// The boot time at which each line arrived, in milliseconds.
     pub arrivals: Vec<u64>,
-    pub is_open: bool,
+    /// The boot time at which it was closed.
+    pub closed_at: Option<u64>,
+}
+
+impl Connection {
+    pub const fn is_open(&self) -> bool {
+        self.closed_at.is_none()
+    }
 }
 
 /// A server that keeps the lines of each connection, and never closes one.
@@ -42,7 +49,7 @@ impl Store {
         let address = listen(move |client| {
             let index = {
                 let mut all = all.lock().unwrap();
-                all.push(Connection { lines: Vec::new(), arrivals: Vec::new(), is_open: true });
+                all.push(Connection { lines: Vec::new(), arrivals: Vec::new(), closed_at: None });
                 all.len() - 1
             };
             for line in BufReader::new(client).lines().map_while(Result::ok) {
@@ -50,7 +57,7 @@ impl Store {
                 connection.lines.push(line);
                 connection.arrivals.push(boot_ms());
             }
-            all.lock().unwrap()[index].is_open = false;
+            all.lock().unwrap()[index].closed_at = Some(boot_ms());
         });
         Self { address, connections }
     }
