@@ -59,8 +59,8 @@ class App {
                 var status = response.body();
                 if (response.statusCode() == 200) {
                     long token = Pattern.compile("\"leading\":\\s*true").matcher(status).find() ? number(status, "token") : 0;
-                    // Two ticks are reserved for noticing the end of the validity, and for the exit.
-                    latest.set(new Answer(token, sent + number(status, "validForMs") - 2 * tickMs));
+                    // The JVM needs 300 ms to halt, and two ticks are reserved for noticing the end of the validity.
+                    latest.set(new Answer(token, sent + number(status, "validForMs") - 300 - 2 * tickMs));
                 }
             } catch (IOException | InterruptedException error) {
                 // The last answer stays valid.

@@ -428,11 +428,11 @@ fn a_leader_that_drains_outlasts_its_failing_check_until_the_drain_is_undone() {
     assert_eq!([a.metric("app_healthy", &[]), a.metric("unready", &[])], [0.0, 0.0]);
     let status =
         redleader(&["status", "--lock", "draining", "--redis", &nodes.urls()[0], "--control", &a.control()], &[]);
-    assert!(status.code == 0 && status.stdout.contains("health check"), "{status:?}");
+    assert!(status.code == 0 && status.stdout.contains("--app-ready"), "{status:?}");
 
     apps[0].set(true);
     wait_until("the gauge recovers", SLOW, || a.metric("app_healthy", &[]) == 1.0);
-    assert!(!a.leader_json()["reason"].to_string().contains("health check"));
+    assert!(!a.leader_json()["reason"].to_string().contains("--app-ready"));
     apps[0].set(false);
     a.wait_for_message(SPARED, 2, SLOW);
 

@@ -57,8 +57,8 @@ impl Group {
     }
 
     fn ask(&self, command: &str) -> Output {
-        let words = [command, "--lock", LOCK, "--redis", &self.url(), "--control", "off", "-o", "json"];
-        redleader_at(&self.binary, &words, &[("RESOLV_MULTI", "on")])
+        let words = [command, "--lock", LOCK, "--redis", &self.url(), "-o", "json"];
+        redleader_at(&self.binary, &words, &[("RESOLV_MULTI", "on"), ("REDLEADER_CONTROL", "off")])
     }
 
     /// Waits until this server is the primary of a working cluster, and both others replicate it.
@@ -153,9 +153,14 @@ fn assert_commands_are_right(group: &Group, replicas: &[Replica; 2], tries: usiz
 
     for _ in 0..tries {
         let [doctor, status, listing] = ["doctor", "status", "replicas"].map(|command| group.ask(command));
-        assert_eq!([doctor.code, status.code, listing.code], [0; 3], "{doctor:?} {status:?} {listing:?}");
+        assert_eq!([status.code, listing.code], [0; 2], "{status:?} {listing:?}");
 
+        // These two warnings apply to any single Redis node that can fail over.
         let json = |output: &Output| serde_json::from_str::<Json>(&output.stdout).unwrap();
+        let findings = json(&doctor)["findings"].as_array().unwrap().clone();
+        let problems = Vec::from_iter(findings.iter().map(|finding| &finding["problem"]));
+        assert_eq!(problems, ["replicas", "few-nodes"], "{doctor:?}");
+
         assert_eq!(json(&status)["holder"], leader.identity());
         assert_eq!(json(&listing)["replicas"].as_array().unwrap().len(), 2, "{listing:?}");
     }
@@ -221,7 +226,7 @@ fn only_a_name_with_several_addresses_costs_another_command() {
         group.directory.write("hosts", hosts);
         assert_eq!(group.cli(0, "CONFIG RESETSTAT"), "OK");
         // This command needs no INFO otherwise.
-        group.ask("replicas");
+        assert_ne!(group.ask("replicas").code, 64);
         group.cli(0, "INFO commandstats").contains("cmdstat_info:")
     };
 

@@ -197,7 +197,7 @@ fn the_demo_says_why_the_lock_has_moved_unasked() {
     }
 
     assert_eq!(process.wait_exit(LIMIT), 1);
-    let error = words(&process.stderr().into_iter().map(|line| line.text + "\n").collect::<String>());
+    let error = words(&process.stdout().into_iter().map(|line| line.text + "\n").collect::<String>());
     assert!(error.contains("step-down reason: renew-timeout") && error.contains("overloaded host"), "{error}");
 }
 

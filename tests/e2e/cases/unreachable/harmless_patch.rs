@@ -102,7 +102,8 @@ pub fn quick_handovers(cluster: &Cluster) {
         let mut longest = 0;
 
         for handover in 1..=50_u64 {
-            pod::resign(pod::redleader(&leader), "1s");
+            // The cooldown outlasts the handover delay, so another replica wins.
+            pod::resign(pod::redleader(&leader), "4s");
             leader = app.release.next_leader(&[&leader]);
             if handover % 5 != 0 {
                 let_time_pass("the next resign meets another phase", Duration::from_millis(handover * 370 % 1500));
