@@ -13,7 +13,7 @@ help:
 	@echo "make dashboards  Check the dashboards and alerts in Chromium on real replicas, and redraw docs/pictures"
 	@echo "make soak      Run make test-all for hours, with every release and the tests that CI leaves out"
 	@echo "               SOAK=short keeps CI's rounds and durations"
-	@echo "make charts    Generate the alert rules and dashboards from scripts/monitoring, and repack the charts"
+	@echo "make charts    Regenerate the alert rules, dashboards, schemas and rendered manifests; needs Helm"
 	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/; REGISTRY=ghcr.io/owner names the image"
 	@echo "make arm64     Test the arm64 binary from dist/ under QEMU"
 	@echo "make bench     Run the benchmarks and update benches/RESULTS.md; PART=crowd runs one"
@@ -37,6 +37,7 @@ check:
 charts:
 	@scripts/monitoring/generate.py
 	@scripts/pack-charts
+	@UPDATE=1 cargo test --quiet --test chart -- --include-ignored --test-threads=1 generated:: readme schema
 
 test:
 	@scripts/test test

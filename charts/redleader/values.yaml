@@ -67,7 +67,7 @@ global:
 
 ## Replicas and routing mode
 
-# Number of replicas. Two are enough for a fast handover, and standbys use few resources.
+# Number of replicas. Two are enough for a fast handover. Without `wrap.enabled`, each runs the whole app.
 replicas: 3
 # Let an autoscaler manage the replica count, like `replicas: null`. An upgrade keeps the current count.
 autoscaled: false
@@ -215,7 +215,8 @@ allReplicasStopped: false
 nodes:
   # Run Redis nodes as part of the release. Defaults to true if `redis.addresses` is empty and `lease.enabled` is false.
   enabled: null
-  # Number of Redis nodes: 3 tolerate one failure, and 5 tolerate two. Add or remove only one per upgrade.
+  # Number of Redis nodes: 3 tolerate one failure, and 5 tolerate two. Add or remove only one per upgrade. The chart
+  # runs at most 9, and `redis.addresses` may list up to 15 external ones.
   count: 3
   # A Valkey image, or Redis 6.2 or newer. It must contain a shell. The default comes from `global.imageRegistry`, or else
   # from Docker Hub.

@@ -1,4 +1,4 @@
-# Written by UPDATE=1 scripts/test e2e component-files
+# Written by make charts
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: my-app, annotations: {redleader.dev/sidecar-in: jobTemplate}}

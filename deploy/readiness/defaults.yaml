@@ -1,4 +1,4 @@
-# Written by UPDATE=1 scripts/test e2e component-files
+# Written by make charts
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: "redleader-defaults"}

@@ -1,4 +1,4 @@
-# Written by UPDATE=1 scripts/test e2e component-files
+# Written by make charts
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: my-app}

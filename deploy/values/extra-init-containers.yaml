@@ -1,4 +1,4 @@
-# Written by UPDATE=1 scripts/test e2e component-files
+# Written by make charts
 # redleader as a native sidecar: it starts before the app and stops after it.
 extraInitContainers:
   - args:

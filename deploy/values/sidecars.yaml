@@ -1,4 +1,4 @@
-# Written by UPDATE=1 scripts/test e2e component-files
+# Written by make charts
 # redleader as an ordinary container. It keeps the lock during the preStop sleep: increase that if your app takes longer to stop.
 sidecars:
   - args:

@@ -20,7 +20,8 @@ const REUSED: &str = "redleader-lib.resources.requests.cpu=10m,redleader-lib.res
 pub(crate) fn helm() -> Command {
     let tools =
         std::env::var_os("REDLEADER_KUBE").map_or_else(|| test_support::cache().join("kube/bin"), PathBuf::from);
-    Command::new(tools.join("helm"))
+    let installed = tools.join("helm");
+    Command::new(if installed.exists() { installed } else { PathBuf::from("helm") })
 }
 
 /// Renders a chart with lists of values in the form of `--set`.

@@ -1,12 +1,13 @@
 //! Consistency checks for the Helm charts: README and schema against `values.yaml`, versions, and old values.
 //!
-//! `UPDATE=1 cargo test --test chart` regenerates the tables in the READMEs.
+//! `make charts` runs them with `UPDATE=1`, which regenerates the files that derive from the charts.
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod compatibility;
 mod examples;
 mod defaults;
+mod generated;
 mod handover;
 mod hooks;
 mod monitoring;

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::path::Path;
 
 use serde_json::Value;
 
-const BEGIN: &str = "by UPDATE=1 cargo test --test chart -->\n";
+const BEGIN: &str = "by make charts -->\n";
 const END: &str = "<!-- end of values -->";
 const COLUMNS: &str = "| value | default | meaning |\n|---|---|---|\n";
 
@@ -94,16 +95,25 @@ impl Chart {
         }
         let readme = self.read("README.md");
         let (before, rest) = readme.split_once(BEGIN).expect("the README has the start marker");
-        let (documented, after) = rest.split_once(END).expect("the README has the end marker");
-        if std::env::var_os("UPDATE").is_some() {
-            let text = format!("{before}{BEGIN}{table}\n{END}{after}");
-            std::fs::write(format!("{}/README.md", self.directory), text).unwrap();
-        } else {
-            assert_eq!(documented.trim(), table.trim(), "regenerate with UPDATE=1 cargo test --test chart");
-        }
+        let (_, after) = rest.split_once(END).expect("the README has the end marker");
+        assert_up_to_date(
+            &Path::new(self.directory).join("README.md"),
+            &format!("{before}{BEGIN}{table}\n{END}{after}"),
+        );
     }
 
-    /// Asserts that the schema lists exactly the chart's values.
+    /// Asserts that each value's comment is its description in the schema, which editors show.
+    fn check_descriptions(&self) {
+        let mut schema: Value = serde_json::from_str(&self.read("values.schema.json")).unwrap();
+        for Entry { path, description, .. } in self.entries() {
+            let pointer = format!("/properties/{}", path.replace('.', "/properties/"));
+            let property = schema.pointer_mut(&pointer).unwrap_or_else(|| panic!("the schema lacks {path}"));
+            property["description"] = description.into();
+        }
+        assert_up_to_date(&Path::new(self.directory).join("values.schema.json"), &format!("{schema:#}\n"));
+    }
+
+    /// Asserts that the schema lists exactly the chart's values, with their descriptions.
     pub(crate) fn check_schema(&self) {
         let schema: Value = serde_json::from_str(&self.read("values.schema.json")).unwrap();
         let mut known = BTreeSet::new();
@@ -116,6 +126,8 @@ impl Chart {
         known.extend(global.map(|(key, _)| format!("global.{key}")));
         let real: BTreeSet<String> = self.entries().into_iter().map(|entry| entry.path).collect();
         assert_eq!(known, real);
+
+        self.check_descriptions();
     }
 
     /// Asserts that the chart has the crate's version.
@@ -140,4 +152,18 @@ fn walk(schema: &Value, path: &str, known: &mut BTreeSet<String>) {
         assert_ne!(path, "", "the schema must forbid additional properties");
         known.insert(path.to_owned());
     }
+}
+
+/// Asserts that a generated file has this text. With `UPDATE=1`, writes it instead.
+#[track_caller]
+pub(crate) fn assert_up_to_date(file: &Path, text: &str) {
+    if std::fs::read_to_string(file).is_ok_and(|current| current == text) {
+        return;
+    }
+    assert!(std::env::var_os("UPDATE").is_some(), "{} is out of date: run make charts", file.display());
+
+    // Other tests may read the file meanwhile.
+    let next = file.with_extension("new");
+    std::fs::write(&next, text).unwrap();
+    std::fs::rename(next, file).unwrap();
 }

@@ -15,15 +15,10 @@ use crate::released::root_of;
 use crate::witness::Witness;
 use crate::workload::Workload;
 use test_support::Released;
-use test_support::figures::setting;
 use test_support::wait::eventually;
 
 pub const CASES: &[Case] = &[
-    Case::new(
-        "component-files",
-        files,
-        "deploy matches the chart templates (UPDATE=1 regenerates it), and its values give valid pods",
-    ),
+    Case::new("component-files", files, "the values files of deploy give valid pods"),
     Case::new(
         "component-app",
         deployment_in_both_modes,
@@ -50,37 +45,6 @@ pub const CASES: &[Case] = &[
 
 /// Compares the files in deploy with those that the fixture chart renders from the library and the injector's defaults.
 fn files(cluster: &Cluster) {
-    let (to, generator) = (cluster.root().join("rendered"), package().join("tests/fixtures/deploy"));
-    let mut helm = cluster.command("helm");
-    helm.args(["template", "deploy", "--set", "redis.existingSecret=redleader", "--output-dir"]).arg(&to).arg("-f");
-    let output = helm.arg(package().join("charts/redleader-injector/values.yaml")).arg(&generator).output();
-    must_succeed("helm template", output.expect("helm runs"));
-    let mut count = 0;
-    for directory in ["label", "readiness", "values"] {
-        for file in
-            std::fs::read_dir(to.join("deploy/templates").join(directory)).expect("the rendered directory").flatten()
-        {
-            let text = std::fs::read_to_string(file.path()).expect("a readable file");
-            // Helm adds a separator and a source comment before each document.
-            let documents = text.split("---\n").filter(|document| !document.trim().is_empty());
-            let documents: Vec<&str> = documents.map(|one| one.split_once('\n').expect("lines").1.trim()).collect();
-            let text =
-                format!("# Written by UPDATE=1 scripts/test e2e component-files\n{}\n", documents.join("\n---\n"));
-            let target = package().join("deploy").join(directory).join(file.file_name());
-            if setting("UPDATE").is_some() {
-                std::fs::write(&target, text).expect("the directory exists");
-            } else {
-                let current = std::fs::read_to_string(&target).unwrap_or_default();
-                assert!(
-                    current == text,
-                    "{} is outdated: run UPDATE=1 scripts/test e2e component-files",
-                    target.display()
-                );
-            }
-            count += 1;
-        }
-    }
-    assert_eq!(count, 12, "files");
     values_are_pods(cluster);
     let values = "--set=redleader.app.resources.limits.cpu=1";
     let own = render(cluster, &package().join("tests/fixtures/own-chart"), &[values]).expect("the chart renders");
