@@ -126,9 +126,11 @@ export class Dashboard {
     return rows.map((cells) => Object.fromEntries(cells.map((cell, index) => [headings[index].trim(), cell])));
   }
 
-  async screenshot(path: string) {
+  async screenshot(path: string, height?: number) {
     await this.page.mouse.move(0, 0);
-    await this.page.locator("main").screenshot({ path });
+    const main = this.page.locator("main");
+    if (height === undefined) await main.screenshot({ path });
+    else await this.page.screenshot({ path, clip: { ...(await main.boundingBox())!, height } });
   }
 }
 

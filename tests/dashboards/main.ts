@@ -87,7 +87,8 @@ for (const [picture, name, selection] of [
 ]) {
   test(`${picture}.png is drawn without errors`, async () => {
     await dashboard.open(name, `${selection}&${range(Math.floor)}`);
-    await dashboard.screenshot(`${output}/pictures/${picture}.png`);
+    // The README's picture ends above the Redis nodes' names, which have this test's ports.
+    await dashboard.screenshot(`${output}/pictures/${picture}.png`, picture === "overview" ? 750 : undefined);
     assert.deepEqual((await dashboard.read()).errors, []);
   });
 }

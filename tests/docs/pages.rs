@@ -2,27 +2,34 @@
 
 use std::path::{Path, PathBuf};
 
-/// The pages that 0.4.0 to 0.6.0 name in help texts, errors, chart notes, values and alerts. An anchor is either
+/// The pages that releases since 0.4.0 name in help texts, errors, chart notes, values and alerts. An anchor is either
 /// printed too, or is the section with the text that the message promises. Installed releases keep printing these.
 const PRINTED_BY_RELEASES: &[&str] = &[
     "deploy/README.md",
     "docs/concepts/protocol.md#safety-guarantee",
     "docs/concepts/timing.md#timers-and-defaults",
+    "docs/guides/app-failures.md#app-detection",
     "docs/guides/app-failures.md#forms-of-a-check",
+    "docs/guides/automatic-handovers.md",
     "docs/guides/existing-workloads.md#helm-4",
     "docs/guides/fencing.md",
+    "docs/guides/helm-chart.md#bundled-redis-nodes",
     "docs/guides/helm-chart.md#choosing-a-mode",
     "docs/guides/high-availability.md#ingress-and-gateway-api",
     "docs/guides/high-availability.md#traefik",
     "docs/guides/lease-backend.md#api-server-outages",
     "docs/guides/lease-backend.md#choosing-a-backend",
     "docs/guides/lease-backend.md#rbac-permissions",
+    "docs/guides/modes.md#rollouts",
     "docs/guides/monitoring.md#installing-the-alert-rules",
     "docs/guides/proxy.md#guarantees",
     "docs/guides/redis.md#managed-redis-services",
     "docs/guides/redis.md#repairing-a-locks-state",
     "docs/guides/rust.md",
+    "docs/guides/sidecar.md#checking-for-leadership",
     "docs/guides/sidecar.md#open-connections",
+    "docs/guides/singleton-work.md",
+    "docs/guides/unreachable-leader.md",
     "docs/reference/flags.md",
     "docs/reference/input-formats.md",
     "docs/reference/kubernetes-objects.md",
@@ -153,10 +160,17 @@ fn anchor(heading: &str) -> String {
 
 /// Returns all Markdown documents, without symbolic links.
 pub(crate) fn documents() -> Vec<PathBuf> {
-    let mut all: Vec<PathBuf> =
-        ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "SPECIFICATION.md"]
-            .map(PathBuf::from)
-            .into();
+    let mut all: Vec<PathBuf> = [
+        "README.md",
+        "ARCHITECTURE.md",
+        "CHANGELOG.md",
+        "CONTRIBUTING.md",
+        "RELEASING.md",
+        "SECURITY.md",
+        "SPECIFICATION.md",
+    ]
+    .map(PathBuf::from)
+    .into();
     let charts =
         ["charts/redleader", "charts/redleader-injector", "charts/redleader-lib", "charts/redleader-monitoring"];
     let manual = ["docs", "docs/getting-started", "docs/guides", "docs/concepts", "docs/reference", "docs/runbooks"];

@@ -68,9 +68,8 @@ impl Limit {
             Self::Unobserved | Self::Draining | Self::NoSelector => {
                 ("docs/guides/automatic-handovers.md", "When it keeps the lock")
             }
-            Self::NoApiAccess | Self::StandbyWithoutApi | Self::ResignToSuspect | Self::SuspectGoesLast => {
-                ("docs/guides/unreachable-leader.md", "Limits")
-            }
+            Self::NoApiAccess | Self::ResignToSuspect => ("docs/guides/unreachable-leader.md", "Limits"),
+            Self::StandbyWithoutApi | Self::SuspectGoesLast => ("SPECIFICATION.md", "Limits of the Service check"),
             Self::Terminating => ("docs/reference/metrics.md", "Unready replicas"),
             Self::ReportGap => ("SPECIFICATION.md", "Reports of an unreachable leader"),
             Self::OwnProbeOnLease => ("docs/guides/app-failures.md", "Handover to a ready standby"),
