@@ -4,22 +4,22 @@
 //! `event_loop` runs all elections of a process that use the same nodes, `handle` starts its thread, and `launch` adds
 //! an election to it. Other threads read an election through `watch` and control it through `requests`.
 
-pub mod launch;
-pub(crate) mod handle;
-mod event_loop;
-pub mod requests;
-pub mod work;
-pub mod watch;
-pub mod history;
-pub mod observer;
 pub(crate) mod description;
-pub(crate) mod unready;
-mod log;
-pub(crate) mod promise;
-mod flapping;
-mod repeated;
 mod error;
+mod event_loop;
+mod flapping;
+pub(crate) mod handle;
+pub mod history;
+pub mod launch;
+mod log;
+pub mod observer;
+pub(crate) mod promise;
+mod repeated;
+pub mod requests;
 pub mod thread;
+pub(crate) mod unready;
+pub mod watch;
+pub mod work;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -84,6 +84,20 @@ mod compat;
 mod error_format;
 
 // For the program, its tests and the fuzz targets. They may change in any release.
+#[cfg(any(feature = "lease", feature = "metrics"))]
+#[doc(hidden)]
+pub mod api_code;
+#[cfg(feature = "lease")]
+#[doc(hidden)]
+pub mod api_server;
+#[doc(hidden)]
+pub mod app_fault;
+#[doc(hidden)]
+pub mod backend;
+#[doc(hidden)]
+pub mod backoff;
+#[doc(hidden)]
+pub mod crypto;
 #[doc(hidden)]
 pub mod driver;
 #[doc(hidden)]
@@ -91,23 +105,9 @@ pub mod input;
 #[cfg(feature = "metrics")]
 #[doc(hidden)]
 pub mod metrics;
-#[doc(hidden)]
-pub mod backend;
-#[cfg(feature = "lease")]
-#[doc(hidden)]
-pub mod api_server;
-#[cfg(any(feature = "lease", feature = "metrics"))]
-#[doc(hidden)]
-pub mod api_code;
 #[cfg(feature = "program")]
 #[doc(hidden)]
 pub mod program;
-#[doc(hidden)]
-pub mod app_fault;
-#[doc(hidden)]
-pub mod backoff;
-#[doc(hidden)]
-pub mod crypto;
 mod random;
 #[doc(hidden)]
 pub mod wall_clock;

@@ -3,12 +3,12 @@
 //! `url` parses addresses, `script` builds the Lua calls and parses their replies, and `node` manages the sockets of
 //! one node. `redleader_core` decides what the replies mean for an election.
 
-pub mod url;
-pub mod url_list;
+pub mod error;
+pub mod list;
+pub mod node;
 pub(super) mod plain;
 pub mod replica_info;
 pub mod script;
-pub mod error;
+pub mod url;
+pub mod url_list;
 pub(super) mod wakes;
-pub mod node;
-pub mod list;

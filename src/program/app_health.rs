@@ -4,30 +4,30 @@
 //! decides what follows from a check. The checks run on the main thread instead of the election's thread, and each
 //! has a timeout. A hung app or check therefore delays no extend.
 
-pub(crate) mod machine;
-mod monitor;
-pub(crate) mod cause;
-mod leader_checks;
-mod serving_checks;
-mod schedule;
-mod proxied_ports;
-mod detect;
-pub(crate) mod detection;
 pub(crate) mod assessment;
-pub(crate) mod presence;
-pub(crate) mod container_probes;
-pub(crate) mod readiness;
-mod sockets;
-mod settings;
+mod blocking;
+pub(crate) mod cause;
 mod check;
-mod probe;
 mod checker;
 mod command;
-mod http;
-mod tls;
+pub(crate) mod container_probes;
+mod detect;
+pub(crate) mod detection;
 mod failure;
-mod blocking;
+mod http;
+mod leader_checks;
+pub(crate) mod machine;
+mod monitor;
+pub(crate) mod presence;
+mod probe;
+mod proxied_ports;
+pub(crate) mod readiness;
+mod schedule;
+mod serving_checks;
+mod settings;
+mod sockets;
 pub(crate) mod termination;
+mod tls;
 
 use std::sync::Arc;
 

@@ -8,14 +8,14 @@
 
 mod bare_name;
 mod command;
+mod environment;
+mod error;
 mod flags;
 mod help;
 mod inject;
-mod environment;
-mod suggestions;
-mod error;
 mod parse;
 mod pod_settings;
+mod suggestions;
 
 pub use self::command::{
     Cli, Command, CompletionsArgs, DIE_WITH_PARENT, DemoArgs, DieWithParentArgs, DoctorArgs, DrainArgs, FenceArgs,

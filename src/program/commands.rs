@@ -3,28 +3,28 @@
 //! [`run`] starts a replica and keeps running. The other subcommands return a [`CommandOutput`], which `main` prints
 //! before it exits.
 
-pub mod run;
-pub mod status;
-pub mod replicas;
-pub mod wait;
-pub mod label_leader;
-pub mod doctor;
+mod app_faults;
+pub mod completions;
+mod connect;
 pub mod control;
-pub mod resign;
-pub mod drain;
-pub mod release_lock;
 pub mod demo;
+pub mod die_with_parent;
+pub mod doctor;
+pub mod drain;
 pub mod inject;
 pub mod install;
-pub mod completions;
-pub mod die_with_parent;
-pub mod query;
-pub mod observe;
-mod app_faults;
-mod connect;
+pub mod label_leader;
 mod layout;
-mod rbac;
+pub mod observe;
 mod output;
 mod plugin;
+pub mod query;
+mod rbac;
+pub mod release_lock;
+pub mod replicas;
+pub mod resign;
+pub mod run;
+pub mod status;
+pub mod wait;
 
 pub use output::{CommandOutput, Stream};

@@ -2,27 +2,27 @@
 //!
 //! All config errors are reported at once. Validation may read files, but never contacts a backend.
 
-mod run;
-mod commands;
-mod inject;
-mod shutdown;
-mod target;
-mod nodes;
-mod lease;
-mod endpoints;
 mod app;
-mod sidecar;
 mod checks;
+mod commands;
+mod endpoints;
+mod error;
+mod error_list;
+mod inject;
+mod kubernetes;
+mod lease;
+mod nodes;
 mod priority;
 mod proxy;
 mod proxy_port;
-mod kubernetes;
-mod work;
-mod value;
-mod error;
-mod error_list;
+mod run;
+mod shutdown;
+mod sidecar;
+mod target;
 #[cfg(test)]
 mod tests;
+mod value;
+mod work;
 
 pub use self::commands::{
     CompletionsConfig, DemoConfig, DoctorConfig, DrainConfig, FenceConfig, InstallConfig, LabelLeaderConfig,

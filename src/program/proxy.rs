@@ -11,27 +11,27 @@
 //! The proxy has its own thread, so that load delays neither extends nor probes. All its tasks run on that thread,
 //! and share their state without locks.
 
-mod server;
+mod admission;
+mod connect_limit;
+mod delivery;
+mod failure;
+mod gate;
+pub mod greeting;
+mod group;
 mod http;
-mod stream;
 pub mod http2;
-mod router;
+mod log;
 mod lost_streams;
 mod queue;
-mod gate;
-mod connect_limit;
-mod switch;
-mod status;
-pub mod greeting;
-mod upstream;
-mod admission;
-mod group;
-mod slots;
-mod delivery;
-mod socket;
-mod failure;
-mod log;
+mod router;
+mod server;
 mod settings;
+mod slots;
+mod socket;
+mod status;
+mod stream;
+mod switch;
+mod upstream;
 
 use std::io;
 use std::rc::Rc;

@@ -26,29 +26,29 @@
 //! One risk remains: if wrapper, watchdog and child are all stopped at once and continued later, the child may act
 //! before the watchdog's timer fires. Only the fencing token protects against that.
 
-mod policy;
-mod stop_plan;
-mod executable;
-mod wrapper;
-mod child;
-mod message;
-mod channel;
-pub mod watchdog;
 mod cascade;
-mod descendants;
-mod containment;
 mod cgroup;
-mod reaper;
-pub(crate) mod instance_lock;
-mod stall;
-mod state;
-mod stop_signals;
-mod terminal;
-mod orphans;
+mod channel;
+mod child;
+mod containment;
+mod descendants;
+mod executable;
 mod forward;
 mod inherited;
-mod suspension;
+pub(crate) mod instance_lock;
+mod message;
+mod orphans;
 mod panic;
+mod policy;
+mod reaper;
+mod stall;
+mod state;
+mod stop_plan;
+mod stop_signals;
+mod suspension;
+mod terminal;
+pub mod watchdog;
+mod wrapper;
 
 pub(crate) use cgroup::Cgroup;
 pub use child::kill_group_at_once;

@@ -5,8 +5,8 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod compatibility;
-mod examples;
 mod defaults;
+mod examples;
 mod generated;
 mod handover;
 mod hooks;

@@ -23,8 +23,8 @@ mod programs;
 // The fixtures of this one.
 mod body_reader;
 mod client;
-mod excused;
 mod exchange;
+mod excused;
 mod generator;
 mod load;
 mod namespace;

@@ -34,16 +34,21 @@
     reason = "a test may panic and print, and nothing here is anyone's API"
 )]
 
-mod lease_fixture;
 mod admission;
+mod api_proxy;
 mod audit;
 mod bench;
 mod caller;
+mod case;
+mod cases;
 mod cluster;
 mod container_logs;
 mod endpoint_watch;
+mod extend_times;
+mod firewall;
 mod foreign;
 mod gitops;
+mod lease_fixture;
 mod load;
 mod node;
 mod pod;
@@ -52,14 +57,9 @@ mod pooled_client;
 mod readiness_examples;
 mod release;
 mod released;
-mod extend_times;
-mod case;
-mod cases;
 mod traefik;
 mod typed;
 mod values_checker;
-mod firewall;
-mod api_proxy;
 mod witness;
 mod workload;
 

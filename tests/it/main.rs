@@ -12,8 +12,8 @@
     reason = "a test may panic and print, and nothing here is anyone's API"
 )]
 
-mod lock_client;
 mod fault_proxy;
+mod lock_client;
 
 mod harness;
 mod retries;
@@ -23,18 +23,18 @@ mod protocol {
     mod failed_acquires;
     mod final_step_down;
     mod go_redsync;
-    mod shutdown;
+    mod leaderships;
     mod losses;
-    mod own_clocks;
+    mod mismatched_config;
     mod mutants;
+    mod own_clocks;
     mod regressions;
     mod resigning;
     mod rules_14_16;
     mod scripts;
     mod scripts_as_simulated;
+    mod shutdown;
     mod stopped_leader;
-    mod leaderships;
-    mod mismatched_config;
     mod wake_up;
     mod widening;
 }
@@ -54,14 +54,14 @@ mod network {
 
 /// Redis nodes that fail, lose data, fail over or lack a command.
 mod servers {
+    mod acl;
     mod bundled;
     mod data_loss;
-    pub mod histories;
     mod emulated;
+    pub mod histories;
     mod managed;
     mod node_clocks;
     mod one_node_down;
-    mod acl;
     mod sharing;
     mod startup;
     mod stray_keys;
@@ -69,13 +69,13 @@ mod servers {
 
 /// `redleader run -- CMD`: the child runs only while its replica leads.
 mod wrapper {
+    pub mod environments;
     mod exits;
     mod inherited;
     mod once;
     mod stalls;
-    mod surviving_children;
-    pub mod environments;
     mod supervision;
+    mod surviving_children;
     mod wrapped;
 }
 
@@ -147,18 +147,18 @@ mod kubernetes {
 /// Metrics, alerts, dashboards and the log.
 mod monitoring {
     pub mod dashboards;
-    mod shutdown_log;
     pub mod log_readers;
     mod prometheus_phases;
     pub mod prometheus_rules;
     mod prometheus_scrapes;
     mod prometheus_story;
+    mod shutdown_log;
 }
 
 /// The guarantees of the manual and of earlier releases.
 mod contract {
-    pub mod documented;
     mod compatibility;
+    pub mod documented;
     pub mod interfaces;
     mod recipes;
     mod tutorial;

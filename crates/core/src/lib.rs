@@ -31,25 +31,25 @@
 //!
 //! `SPECIFICATION.md` in the repository lists the rules by number, with the safety argument for each.
 
-mod labels;
-pub mod moment;
-pub mod name;
-pub mod kind;
-pub mod reply;
-pub mod tally;
-pub mod validity;
-mod node_tracker;
-pub mod timing;
-mod lock_config;
-pub mod event;
-pub mod request;
-pub mod leadership;
-mod state_machine;
-pub mod link;
 pub mod backend_kind;
 pub mod cas;
+pub mod event;
+pub mod kind;
+mod labels;
+pub mod leadership;
+pub mod link;
+mod lock_config;
+pub mod moment;
 #[doc(hidden)]
 pub mod mutant;
+pub mod name;
+mod node_tracker;
+pub mod reply;
+pub mod request;
+mod state_machine;
+pub mod tally;
+pub mod timing;
+pub mod validity;
 
 pub use self::state_machine::{Action, Core, CoreConfig, DeadHolder};
 pub use lock_config::LockConfig;

@@ -5,8 +5,8 @@
 //! gets exactly one reply. The caller owns the sockets. After each input it performs all actions from
 //! [`Link::poll_action`], and it calls [`Link::handle_timeout`] at [`Link::poll_timeout`].
 
-mod pending;
 mod connection;
+mod pending;
 mod waiting;
 
 use std::collections::VecDeque;

@@ -24,20 +24,20 @@
 //! | `mutants` | the longer mutants |
 
 mod attempt;
-mod mutants;
-mod recovery;
+mod extend;
 mod health;
 mod jitter;
-mod replies;
-mod node_errors;
 mod leading;
-mod extend;
-mod step_down;
-mod release;
+mod mutants;
+mod node_errors;
 mod phase;
+mod priority_delay;
+mod recovery;
+mod release;
+mod replies;
 mod standby;
 mod state;
-mod priority_delay;
+mod step_down;
 mod view;
 
 #[cfg(test)]

@@ -15,8 +15,10 @@
 
 mod account;
 mod browser;
-mod certs;
+pub mod candidates;
 mod cargo;
+mod certs;
+mod checker;
 mod cli;
 mod clock;
 pub mod connection;
@@ -25,13 +27,10 @@ pub mod executions;
 mod failed;
 mod fake;
 pub mod fixed_rate;
-pub mod candidates;
-pub mod locker;
-pub mod witness;
 mod hosts;
 mod http;
-mod checker;
 mod kubernetes;
+pub mod locker;
 mod mariadb;
 pub mod markdown;
 mod metrics;
@@ -63,6 +62,7 @@ mod timers;
 pub mod tunnel;
 pub mod tutorial;
 pub mod wait;
+pub mod witness;
 
 pub use account::Account;
 pub use browser::{Browser, Page, View};

@@ -5,7 +5,6 @@
 
 mod connection;
 mod credentials;
-mod role;
 mod dial;
 mod erase;
 mod handshake;
@@ -14,6 +13,7 @@ pub mod probe;
 mod publish;
 pub(crate) mod request;
 mod resolver;
+mod role;
 mod settings;
 pub(crate) mod subscription;
 mod tls;

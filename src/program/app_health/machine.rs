@@ -10,10 +10,10 @@
 //! A verdict in any phase of a leadership leads to `Failed`, and the end of the leadership to `Standby`.
 //! [`HealthMachine::verdict`] is the only place that ends a leadership because of the leader's checks.
 
-mod observation;
 mod action;
 mod campaign;
 mod liveness;
+mod observation;
 mod report;
 #[cfg(test)]
 mod tests;

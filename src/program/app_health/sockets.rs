@@ -2,9 +2,9 @@
 //!
 //! Unlike a connection attempt, this finds UDP ports and ports on any address, and is invisible to the app.
 
-mod table;
-mod sock_diag;
 mod procfs;
+mod sock_diag;
+mod table;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

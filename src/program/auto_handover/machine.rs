@@ -2,12 +2,12 @@
 
 mod input;
 mod output;
-mod unreachable_time;
-mod term;
-mod suspicion;
 mod skipped_revisions;
+mod suspicion;
+mod term;
 #[cfg(test)]
 mod tests;
+mod unreachable_time;
 
 use std::cmp::Reverse;
 use std::time::Duration;

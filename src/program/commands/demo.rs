@@ -7,13 +7,13 @@
 //! ([`crate::program::commands::die_with_parent`]), and it deletes the lock's keys from Redis nodes that the user
 //! provided.
 
-mod scenario;
-mod processes;
-mod ports;
+mod error;
 mod load;
 mod logs;
+mod ports;
+mod processes;
+mod scenario;
 mod screen;
-mod error;
 
 use std::pin::pin;
 use std::time::Duration;

@@ -3,17 +3,17 @@
 //! It does not write to the backend. `examine` collects facts from each Redis node, `check` turns them into findings,
 //! and `page` and `json` format the report. `lease` has the checks for a Lease.
 
-mod examine;
-mod clock;
-mod check;
-mod lease;
-mod app;
 mod acl;
-mod finding;
+mod app;
 mod change;
-mod report;
-mod page;
+mod check;
+mod clock;
+mod examine;
+mod finding;
 mod json;
+mod lease;
+mod page;
+mod report;
 mod units;
 
 use std::io::{self, IsTerminal as _};

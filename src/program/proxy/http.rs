@@ -5,22 +5,22 @@
 //! `exchange` watches both connections until each `body` has ended. Between requests, the limits in `idle` apply,
 //! and the outgoing connection is `kept`. Between two replicas, the leader admits each request of its `peer`.
 
-mod session;
-mod inbox;
-mod sending;
-mod responding;
-mod exchange;
-mod source;
-mod peer;
-mod kept;
-mod pace;
-mod outgoing;
-mod idle;
-mod response;
 mod body;
-mod wire;
+mod exchange;
 mod headers;
+mod idle;
+mod inbox;
+mod kept;
 mod limits;
+mod outgoing;
+mod pace;
+mod peer;
+mod responding;
+mod response;
+mod sending;
+mod session;
+mod source;
+mod wire;
 
 use std::error::Error as _;
 use std::pin::pin;

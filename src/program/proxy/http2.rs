@@ -3,10 +3,10 @@
 //! The `tracker` sees the bytes of both directions. It splits them with a `reader` each, and counts the open `calls` by
 //! the head of each `frame`. It never decodes a header block or a body.
 
-mod tracker;
 mod calls;
-mod reader;
 mod frame;
+mod reader;
+mod tracker;
 
 pub use calls::{MAX_CALLS, OpenCalls};
 pub use frame::Side;

@@ -1,8 +1,8 @@
 //! Relays a connection on a `tcp` port, or one that was upgraded. The proxy cannot see where its requests end, unless
 //! the `monitor` recognises HTTP/2 in the bytes that each `pipe` copies.
 
-mod pipe;
 mod monitor;
+mod pipe;
 mod tail;
 
 use std::pin::pin;

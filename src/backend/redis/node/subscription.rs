@@ -7,14 +7,14 @@
 //! and [`LIST`] with [`responder::LISTED`] and a line for each of its replicas.
 
 #[cfg(feature = "program")]
-pub(crate) mod listing;
-#[cfg(feature = "program")]
-pub(crate) mod roll_call;
+pub(crate) mod callee;
 #[cfg(feature = "program")]
 mod caller;
 #[cfg(feature = "program")]
-pub(crate) mod callee;
+pub(crate) mod listing;
 mod responder;
+#[cfg(feature = "program")]
+pub(crate) mod roll_call;
 
 use std::sync::Arc;
 use std::time::Duration;
