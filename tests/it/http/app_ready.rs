@@ -426,8 +426,10 @@ fn a_leader_that_drains_outlasts_its_failing_check_until_the_drain_is_undone() {
     a.wait_for_message(SPARED, 1, SLOW);
     assert_eq!(a.logged(SPARED).len(), 1);
     assert_eq!([a.metric("app_healthy", &[]), a.metric("unready", &[])], [0.0, 0.0]);
-    let status =
-        redleader(&["status", "--lock", "draining", "--redis", &nodes.urls()[0], "--control", &a.control()], &[]);
+    let status = redleader(
+        &["status", "--lock=draining", "--ttl=2s", "--redis", &nodes.urls()[0], "--control", &a.control()],
+        &[],
+    );
     assert!(status.code == 0 && status.stdout.contains("--app-ready"), "{status:?}");
 
     apps[0].set(true);

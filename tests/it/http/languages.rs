@@ -162,6 +162,10 @@ enum Units {
     StubbornTask,
 }
 
+/// A Java thread that ignores interrupts, as one in socket I/O does.
+const UNINTERRUPTIBLE_WORKER: &str =
+    "new Thread(() -> task.accept(answer.token())) { @Override public void interrupt() {} }";
+
 /// Returns the example with this file name.
 fn source(file: &str, units: Units) -> String {
     let text = std::fs::read_to_string(Path::new("examples/languages").join(file)).unwrap();
@@ -173,11 +177,7 @@ fn source(file: &str, units: Units) -> String {
         Units::StubbornTask => text
             .replace(" && ctx.Err() == nil; step++", "; step++")
             .replace("setTimeout(100, null, { signal })", "setTimeout(100)")
-            .replace("Thread.sleep(100);\n", "try { Thread.sleep(100); } catch (InterruptedException error) { }\n")
-            .replace(
-                "IOException | InterruptedException error) {\n            System",
-                "IOException error) {\n System",
-            ),
+            .replace("new Thread(() -> task.accept(answer.token()))", UNINTERRUPTIBLE_WORKER),
     }
 }
 

@@ -141,12 +141,17 @@ fn leader_returns_after_each_failover(is_shuffled: bool) {
     let tries = scale().pick(3, 30);
     figure(&format!("one name for a Redis Cluster, shuffled: {is_shuffled}"), &format!("leaders after {times:?} ms"));
     assert!(times.iter().all(|time| *time <= LEADER_RETURNS_MS), "{times:?}");
-    assert_commands_are_right(&group, &replicas, tries);
+    let leader = eventually("a replica leads", LONG, || replicas.iter().find(|replica| replica.leads()));
+    assert_commands_are_right(&group, leader, tries);
+
+    // One replica may have won every time, and the checker needs a handover.
+    let before = elections();
+    leader.term();
+    wait_until("the standby is elected", LONG, || elections() > before);
     Checker::check_replicas(&replicas).assert_clean("failovers behind one name");
 }
 
-fn assert_commands_are_right(group: &Group, replicas: &[Replica; 2], tries: usize) {
-    let leader = eventually("a replica leads", LONG, || replicas.iter().find(|replica| replica.leads()));
+fn assert_commands_are_right(group: &Group, leader: &Replica, tries: usize) {
     wait_until("both replicas have subscribed", LONG, || {
         group.cli(1, "PUBSUB NUMSUB redleader:shared-name").ends_with('2')
     });
