@@ -180,11 +180,12 @@ pub fn node_lost(cluster: &Cluster) {
     for (Placed { app, leader }, calls) in all.into_iter().zip(logs) {
         let calls = since_successor(&calls, &leader.name);
         let first = calls[0].sent_ms;
-        let last_failure = calls.iter().rfind(|call| call.answered_by.is_none()).map_or(first, |call| call.sent_ms);
+        let failed = calls.iter().filter(|call| call.answered_by.is_none());
+        let failures = Vec::from_iter(failed.map(|call| call.sent_ms - first));
 
-        let text = format!("first answer after {} ms, last failure {} ms later", first - began, last_failure - first);
+        let text = format!("first answer after {} ms, and calls failed {failures:?} ms later", first - began);
         figure(&app.release.name, &text);
-        assert!(last_failure - first <= MAX_OVERLAP_MS, "{}: {text}", app.release.name);
+        assert!(failures.iter().all(|after| *after <= MAX_OVERLAP_MS), "{}: {text}", app.release.name);
         app.finish();
     }
 }
