@@ -85,6 +85,9 @@ pub(super) struct History {
     pub(super) had_no_api: bool,
     /// True if the leader has had a fault, or without a leader, every replica that could take over.
     pub(super) is_recovering: bool,
+    /// True if every replica that could take over may still have the leader's label, because it backs off after a
+    /// rejected patch.
+    pub(super) has_unfit_standbys: bool,
 }
 
 impl Obstacle {
@@ -116,7 +119,8 @@ impl Obstacle {
             Self::Deleted => TERMINATION_GRACE + lengthened(usual_wait),
             Self::Stopping => TERMINATION_GRACE,
         };
-        time + MARGIN
+        let backoff = if history.has_unfit_standbys { PAUSE_AFTER_REJECTION } else { Duration::ZERO };
+        time.max(backoff) + MARGIN
     }
 
     /// Returns the obstacle of a leader that does not serve, or the limit because of which it may keep the lock.

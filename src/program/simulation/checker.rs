@@ -13,7 +13,7 @@ use super::pod::PodFacts;
 use super::pod_object::TERMINATION_GRACE;
 use super::publisher::{PAUSE_AFTER_REJECTION, REQUEST_TIMEOUT};
 use super::replica::Replica;
-use super::setup::{Backend, Check, Setup};
+use super::setup::{Backend, Check, Mode, Setup};
 use super::sidecar::Sidecar;
 use super::trace::Sample;
 use super::verdict::{Property, Verdict, Violation, ensure};
@@ -296,11 +296,13 @@ impl Checker {
             Ok(obstacle) => obstacle,
             Err(limit) => {
                 self.limits.extend((lasted >= NOTABLE_OUTAGE).then_some(limit));
+                // This leader could keep the lock, so nothing bounds the number of leaderships like it.
+                self.turns = 0;
                 return Ok(());
             }
         };
 
-        let history = self.history(&candidates, now);
+        let history = self.history(&candidates, lasted, now);
         let bound = obstacle.bound(self.setup, history);
         let name = &replicas[candidates[0]].pod.name;
         ensure(lasted <= bound, Property::Serves, || {
@@ -320,7 +322,7 @@ impl Checker {
         })
     }
 
-    fn history(&self, candidates: &[usize], now: Moment) -> History {
+    fn history(&self, candidates: &[usize], lasted: Duration, now: Moment) -> History {
         let is_recovering = |at: &usize| {
             self.faults_changed_at.since(self.pasts[*at].disturbed_at) < self.setup.usable_grace() + SETTLES_IN
         };
@@ -331,6 +333,10 @@ impl Checker {
         let past = &self.pasts[term.replica];
         let knows_better =
             self.setup.backend == Backend::Redis && !candidates.iter().all(|at| self.may_be_suspect(*at));
+        let was_rejected = |at: &usize| {
+            let trace = &self.pasts[*at].trace;
+            trace.ever(lasted + PAUSE_AFTER_REJECTION, |sample| sample.pod.has(Fault::PatchesRejected))
+        };
         let outage_began = self.served_at.max(term.elected_at);
         History {
             led_for: now.since(term.elected_at),
@@ -341,6 +347,7 @@ impl Checker {
             returns: past.handovers_in_a_row,
             had_no_api: past.lacked_api_at.is_some_and(|at| outage_began.since(at) <= Duration::from_mins(1)),
             is_recovering: is_recovering(&term.replica),
+            has_unfit_standbys: self.setup.mode == Mode::Label && candidates.iter().all(was_rejected),
         }
     }
 

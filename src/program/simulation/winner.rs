@@ -1,6 +1,6 @@
 //! Checks that the right replica wins an election.
 
-use super::bounds::{self, SETTLES_IN};
+use super::bounds::{self, MARGIN, SETTLES_IN};
 use super::fault::Fault;
 use super::limit::Limit;
 use super::past::{Past, Scene};
@@ -28,7 +28,10 @@ pub(super) fn check(scene: Scene<'_>) -> Result<Option<Limit>, Violation> {
 /// Returns true if a standby is healthy and not suspect, and any cooldown after its last fault has ended.
 fn goes_first(past: &Past, setup: Setup) -> bool {
     let had_fault = past.trace.ever(bounds::ready_wait(setup) + SETTLES_IN, |sample| !sample.pod.faults.is_empty());
-    past.trace.must_seem_ready() && !had_fault && !past.may_be_suspect
+
+    // A standby waits for a Lease's whole duration from when it has first seen it.
+    let has_waited = past.trace.always(setup.ttl() + MARGIN, |_| true);
+    past.trace.must_seem_ready() && has_waited && !had_fault && !past.may_be_suspect
 }
 
 /// Returns true if the pod would not serve, and its sidecar can know that.
