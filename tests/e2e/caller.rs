@@ -1,8 +1,13 @@
 //! A client that continuously calls the Service from outside the pods, and records which pod answers.
 
 use std::collections::BTreeMap;
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use socket2::{Domain, Socket, Type};
 use test_support::wait::boot_ms;
 use test_support::{HttpClient, Repeated, assert_safe};
 
@@ -224,6 +229,32 @@ pub fn assert_no_call_fails(what: &str, address: &str, action: impl FnOnce()) ->
 /// Makes one call on a new connection, because a Service balances connections.
 pub fn call(address: &str) -> Option<String> {
     get(address, "/").map(|(_, name)| name).filter(|name| !name.is_empty())
+}
+
+/// Like [`call`], but from a source port that no recent call has used. For two minutes, conntrack sends a connection to
+/// the same pod as an unanswered one from that port, whatever the Service's endpoints are by then.
+pub fn call_from_unused_port(address: &str) -> Option<String> {
+    // The kernel itself assigns only higher ports.
+    const PORTS: Range<u16> = 11_000..32_000;
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let port = PORTS.clone().nth(CALLS.fetch_add(1, Ordering::Relaxed) % PORTS.len()).expect("a port in the range");
+
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
+    socket.set_reuse_address(true).expect("a socket option");
+    if socket.bind(&SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)).into()).is_err() {
+        // A server listens there.
+        return call_from_unused_port(address);
+    }
+
+    let target: SocketAddr = address.parse().expect("an IP address and a port");
+    socket.connect_timeout(&target.into(), TIMEOUT).ok()?;
+    socket.set_read_timeout(Some(TIMEOUT)).expect("a socket option");
+
+    let mut stream = TcpStream::from(socket);
+    let mut response = String::new();
+    stream.write_all(b"GET / HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n").ok()?;
+    stream.read_to_string(&mut response).ok()?;
+    Some(response.split_once("\r\n\r\n")?.1.to_owned()).filter(|name| !name.is_empty())
 }
 
 /// Makes one call on the keep-alive connection, and reconnects if it was closed.

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use super::second_node::{Placed, Stall, install, move_leader};
 use super::shared::{GATE, GATED, LEASE, POLICY, wait_for_answer};
-use crate::caller::call;
+use crate::caller::call_from_unused_port;
 use crate::case::{in_parallel, sample};
 use crate::cases::events::{LOST, wait_for_node};
 use crate::cluster::Cluster;
@@ -42,7 +42,7 @@ fn start_calls(placed: &Placed<'_>) -> Repeated<Vec<Call>> {
     let service = placed.app.release.service();
     Repeated::start(Duration::from_millis(20), move |calls: &mut Vec<Call>| {
         let sent_ms = boot_ms();
-        calls.push(Call { sent_ms, answered_by: call(&service) });
+        calls.push(Call { sent_ms, answered_by: call_from_unused_port(&service) });
     })
 }
 
