@@ -115,7 +115,8 @@ fn probe_fails(scene: Scene<'_>) -> bool {
 }
 
 fn revision_is_broken(scene: Scene<'_>) -> bool {
-    let has_never_worked = failed_for(scene) >= scene.led_for() && scene.led_for() >= TOLERANCE;
+    // A fault can begin at the very moment of the election, after the sample of that tick.
+    let has_never_worked = failed_for(scene) + TICK >= scene.led_for() && scene.led_for() >= TOLERANCE;
     looks_for_standby(scene) && has_never_worked && rollouts::may_have_successor(scene)
 }
 

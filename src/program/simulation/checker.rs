@@ -37,6 +37,8 @@ pub(super) struct Checker {
     served_at: Moment,
     /// The number of leaderships that have begun since the faults changed, or the Service was served.
     turns: usize,
+    /// True if the last leadership has ended with a failing app, and without making its replica suspect.
+    has_failed_successor: bool,
     unreachable_handovers: VecDeque<Moment>,
     /// The limits that this history has met.
     pub(super) limits: BTreeSet<Limit>,
@@ -53,6 +55,7 @@ impl Checker {
             faults_changed_at: now,
             served_at: now,
             turns: 0,
+            has_failed_successor: false,
             unreachable_handovers: VecDeque::new(),
             limits: BTreeSet::new(),
         }
@@ -82,10 +85,15 @@ impl Checker {
     }
 
     pub(super) fn note_unreachable_handover(&mut self, replica: usize, now: Moment) -> Verdict {
-        self.pasts[replica].may_be_suspect = true;
+        let was_suspect = std::mem::replace(&mut self.pasts[replica].may_be_suspect, true);
         self.pasts[replica].must_be_suspect = true;
         self.pasts[replica].handovers_in_a_row += 1;
         self.pasts[replica].was_unreachable = true;
+
+        if was_suspect && self.has_failed_successor {
+            self.limits.insert(Limit::FailingSuccessor);
+            return Ok(());
+        }
 
         self.unreachable_handovers.retain(|at| now.since(*at) < Duration::from_hours(1));
         self.unreachable_handovers.push_back(now);
@@ -144,6 +152,8 @@ impl Checker {
         ensure(leaders.next().is_none(), Property::OneLeader, || "two replicas lead".to_owned())?;
 
         if let Some(ended) = self.term.take_if(|term| leader != Some((term.replica, term.token))) {
+            let has_failed = !replicas[ended.replica].pod.app_works();
+            self.has_failed_successor = has_failed && !self.must_be_suspect(ended.replica);
             self.turned_at = now;
             self.check_step_down(&ended, replicas, now)?;
         }
@@ -204,8 +214,10 @@ impl Checker {
         let is_healthy = now.since(self.pasts[term.replica].disturbed_at) >= SETTLES_IN;
         let is_serving = pod.object.is_endpoint(self.setup);
         term.was_healthy |= is_healthy && is_serving;
-        // The status at the election itself may have changed before the sidecar's next tick.
-        term.was_ready |= pod.object.status.is_ready && pod.faults.reaches_api() && now > term.elected_at;
+        // The status at the election itself may have changed before the sidecar's next tick, and so may one that the
+        // pod has while a GET is timing out.
+        let is_observed = self.pasts[term.replica].lacked_api_at.is_none_or(|at| now.since(at) > REQUEST_TIMEOUT);
+        term.was_ready |= pod.object.status.is_ready && is_observed && now > term.elected_at;
         if pod.object.is_deleted && pod.faults.reaches_api() {
             term.deleted_at.get_or_insert(now);
         }
@@ -219,7 +231,7 @@ impl Checker {
         if std::mem::replace(&mut term.object, pod.object) != pod.object {
             term.changed_at = now;
         }
-        if pod.is_draining() || !pod.object.lacks_label_or_condition(self.setup) {
+        if pod.is_draining() || is_serving || !pod.object.lacks_label_or_condition(self.setup) {
             term.complete_at = now;
         }
 

@@ -26,6 +26,8 @@ pub(super) enum Limit {
     Terminating,
     /// A standby cannot know of some faults before it has led, so each replica may need one turn.
     OneTurnEach,
+    /// A replica whose app fails whenever it leads does not become suspect, so an unreachable leader keeps trying it.
+    FailingSuccessor,
     /// A standby whose health check passes campaigns as usual, although its app's port is closed.
     CheckOverrulesPort,
     /// Without the condition, only its own kubelet takes a gated former leader out of the Service.
@@ -41,7 +43,7 @@ pub(super) enum Limit {
 }
 
 impl Limit {
-    pub(super) const ALL: [Self; 18] = [
+    pub(super) const ALL: [Self; 19] = [
         Self::Unobserved,
         Self::Draining,
         Self::NoSelector,
@@ -54,6 +56,7 @@ impl Limit {
         Self::ReportGap,
         Self::Terminating,
         Self::OneTurnEach,
+        Self::FailingSuccessor,
         Self::CheckOverrulesPort,
         Self::NoCondition,
         Self::PatchFails,
@@ -74,7 +77,7 @@ impl Limit {
             Self::ReportGap => ("SPECIFICATION.md", "Reports of an unreachable leader"),
             Self::OwnProbeOnLease => ("docs/guides/app-failures.md", "Handover to a ready standby"),
             Self::FileCheck | Self::CheckOverrulesPort => ("docs/guides/app-failures.md", "Health check"),
-            Self::OneTurnEach => ("SPECIFICATION.md", "Unfit and suspect replicas"),
+            Self::OneTurnEach | Self::FailingSuccessor => ("SPECIFICATION.md", "Unfit and suspect replicas"),
             Self::NoCondition | Self::PatchFails | Self::UnseenPredecessor => {
                 ("docs/guides/modes.md", "When a kubelet stalls")
             }

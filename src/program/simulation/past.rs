@@ -49,7 +49,8 @@ pub(super) struct Term {
     pub(super) object: PodObject,
     /// The time of the last change of `object`.
     pub(super) changed_at: Moment,
-    /// The last time at which the leader drained, or the pod had the labels and the condition that the Service needs.
+    /// The last time at which the leader drained, or its pod was in the Service or had the labels and the condition for
+    /// that.
     pub(super) complete_at: Moment,
     /// The first time at which the leader could see that its pod is deleted.
     pub(super) deleted_at: Option<Moment>,
