@@ -25,7 +25,7 @@ fn only_helms_command_is_asked_to_print_the_log_of_a_failed_hook() {
     for (commit, is_annotated) in [("3e5ed4b", true), ("", false)] {
         let values = format!("app.image=web,podAnnotations.commit={commit}");
         let output = render(chart.path().to_str().unwrap(), &[&values]).unwrap();
-        let probe = output.split("\n---\n").find(|document| document.contains("templates/probe.yaml")).unwrap();
+        let probe = output.split("--- ").find(|document| document.contains("templates/probe.yaml")).unwrap();
         assert_eq!(probe.contains("helm.sh/hook-output-log-policy"), is_annotated, "{probe}");
     }
 }
