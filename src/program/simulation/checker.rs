@@ -286,7 +286,7 @@ impl Checker {
     }
 
     fn check_outage(&mut self, replicas: &[Replica], now: Moment) -> Verdict {
-        let candidates = Vec::from_iter((0..replicas.len()).filter(|at| replicas[*at].pod.would_serve(self.setup)));
+        let mut candidates = Vec::from_iter((0..replicas.len()).filter(|at| replicas[*at].pod.would_serve(self.setup)));
         if candidates.is_empty() {
             return Ok(());
         }
@@ -298,8 +298,8 @@ impl Checker {
             obstacle = Obstacle::of(&replicas[term.replica].pod, self.setup);
         }
 
-        let is_unknown = |at: &usize| self.setup.reads_status() && !replicas[*at].pod.faults.reaches_api();
-        if obstacle.is_ok() && candidates.iter().all(is_unknown) {
+        candidates.retain(|at| !self.setup.reads_status() || replicas[*at].pod.faults.reaches_api());
+        if obstacle.is_ok() && candidates.is_empty() {
             obstacle = Err(Limit::StandbyWithoutApi);
         }
 
