@@ -1,5 +1,5 @@
 //! Simulates two or three sidecars in virtual time, and checks that one working pod gets the traffic, and that the
-//! leader gives way neither too late nor too early.
+//! leader steps down neither too late nor too early.
 //!
 //! The configuration, the core, app detection, both state machines, the listed rows and the decision to make a former
 //! leader unready are the production code. `test-model` provides the backends, without network or clock faults. The

@@ -26,7 +26,7 @@ use super::settings::{AppReady, WatchedApp};
 use crate::clock::Moment;
 use crate::program::proxy::Startup;
 pub(crate) use action::{Action, HealthEvent};
-use campaign::{Campaign, Doubt};
+use campaign::{Campaign, LastReason};
 use liveness::Liveness;
 pub(crate) use observation::{Observation, ReplicaState};
 use redleader_core::event::StepDown;
@@ -137,8 +137,12 @@ impl HealthMachine {
             Observation::Nothing => {}
             Observation::Health(result) => actions = self.campaign.handle_health(result, replica),
             Observation::Presence(presence) => actions = self.campaign.handle_presence(presence, replica),
-            Observation::CampaignsLast(is_last) => actions.extend(self.campaign.handle_order(Doubt::Service, is_last)),
-            Observation::DetectedUnready(is_last) => actions.extend(self.campaign.handle_order(Doubt::App, is_last)),
+            Observation::CampaignsLast(is_last) => {
+                actions.extend(self.campaign.handle_order(LastReason::Service, is_last))
+            }
+            Observation::DetectedUnready(is_last) => {
+                actions.extend(self.campaign.handle_order(LastReason::App, is_last))
+            }
             Observation::Started => self.handle_start(now),
             Observation::StartupPassed => self.handle_startup_passed(),
             Observation::Serving => actions.extend(self.handle_serving(now).map(Action::Log)),

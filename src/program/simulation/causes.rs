@@ -1,4 +1,4 @@
-//! Checks that no leader gives way too early: the model's facts must show a cause that has lasted its wait.
+//! Checks that no leader steps down too early: the model's facts must show a cause that has lasted its wait.
 //!
 //! Each function is one row of the manual's table of handovers. A wait ends a little early here if a sidecar, which
 //! looks only once in a period, could not tell the difference.

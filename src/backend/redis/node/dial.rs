@@ -1,4 +1,5 @@
-//! Connects to a node: DNS resolution, TCP or Unix socket, TLS, and the choice of the primary. One timeout covers all steps.
+//! Connects to a node: DNS resolution, TCP or Unix socket, TLS, and the choice of the primary. One timeout covers all
+//! steps.
 
 use std::net::SocketAddr;
 use std::path::Path;

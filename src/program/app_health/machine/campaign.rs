@@ -18,7 +18,7 @@ use redleader_core::request::{Readiness, Request};
 
 /// A reason to campaign last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Doubt {
+pub(super) enum LastReason {
     /// The replica is unfit or suspect.
     Service,
     /// App detection reports the replica as unready.
@@ -33,7 +33,7 @@ pub(super) struct Campaign {
     readiness: Readiness,
     /// The readiness according to app detection alone.
     detected: Readiness,
-    doubts: BTreeSet<Doubt>,
+    last_reasons: BTreeSet<LastReason>,
     /// The number of consecutive failures of the health check, and the number that makes the app unhealthy.
     failures: u32,
     threshold: u32,
@@ -62,7 +62,7 @@ impl Campaign {
             is_healthy: None,
             readiness: Readiness::Ready,
             detected: Readiness::Ready,
-            doubts: BTreeSet::new(),
+            last_reasons: BTreeSet::new(),
             failures: 0,
             threshold: ready.map_or(1, |ready| ready.failures),
             fault: None,
@@ -157,19 +157,19 @@ impl Campaign {
         actions
     }
 
-    /// Makes the replica campaign last for as long as any doubt applies.
-    pub(super) fn handle_order(&mut self, doubt: Doubt, applies: bool) -> Option<Action> {
+    /// Makes the replica campaign last for as long as any reason applies.
+    pub(super) fn handle_order(&mut self, reason: LastReason, applies: bool) -> Option<Action> {
         if applies {
-            self.doubts.insert(doubt);
+            self.last_reasons.insert(reason);
         } else {
-            self.doubts.remove(&doubt);
+            self.last_reasons.remove(&reason);
         }
         self.report_readiness()
     }
 
     /// Tells the election of a change. `Unknown` only delays a campaign, and never ends a leadership.
     fn report_readiness(&mut self) -> Option<Action> {
-        let is_lowered = !self.doubts.is_empty() && self.detected == Readiness::Ready;
+        let is_lowered = !self.last_reasons.is_empty() && self.detected == Readiness::Ready;
         let readiness = if is_lowered { Readiness::Unknown } else { self.detected };
         let has_changed = std::mem::replace(&mut self.readiness, readiness) != readiness;
         has_changed.then_some(Action::Request(Request::Readiness(readiness)))
