@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use super::checker::Checker;
 use super::fault::Fault;
 use super::limit::Limit;
 use super::random;
@@ -28,6 +29,7 @@ const CHECKED_ON_LEASE: Setup = Setup { backend: Backend::Lease, ..CHECKED };
 struct Regression {
     setup: Setup,
     scenario: Scenario,
+    /// The first property that the history violates.
     property: Property,
     /// The mutant that undoes the fix.
     mutant: Bug,
@@ -55,13 +57,13 @@ const REGRESSIONS: [Regression; 7] = [
     Regression {
         setup: Setup::USUAL,
         scenario: Scenario::FollowsTraffic(Fault::MeshUnready),
-        property: Property::HandoverRate,
+        property: Property::LockStays,
         mutant: Bug::SuspicionEndsInService,
     },
     Regression {
         setup: Setup { mode: Mode::Readiness, ..Setup::USUAL },
         scenario: Scenario::NeverReady,
-        property: Property::HandoverRate,
+        property: Property::LockStays,
         mutant: Bug::SuspicionOfShortGrace,
     },
     Regression {
@@ -155,6 +157,19 @@ fn mutants_that_undo_their_fixes_are_found() {
         println!("{mutant:?} in {scenario:?}: {}", violation.text);
         assert_eq!(violation.property, property);
     }
+}
+
+/// No mutant reaches this check, because its first early handover already violates `LockStays`.
+#[test]
+fn the_checker_allows_30_unreachable_handovers_in_an_hour_and_no_more() {
+    let hand_over_every = |seconds| {
+        let start = clock::now();
+        let mut checker = Checker::new(Setup::USUAL, start);
+        (0..100).try_for_each(|n| checker.note_unreachable_handover(0, start + Duration::from_secs(seconds) * n))
+    };
+
+    hand_over_every(120).unwrap();
+    assert_eq!(hand_over_every(119).unwrap_err().property, Property::HandoverRate);
 }
 
 /// Plays all scenarios of these setups.
