@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 /// The pages that releases since 0.4.0 name in help texts, errors, chart notes, values and alerts. An anchor is either
 /// printed too, or is the section with the text that the message promises. Installed releases keep printing these.
 const PRINTED_BY_RELEASES: &[&str] = &[
+    "charts/redleader/README.md#service-meshes",
     "deploy/README.md",
     "docs/concepts/protocol.md#safety-guarantee",
     "docs/concepts/timing.md#timers-and-defaults",
@@ -38,15 +39,26 @@ const PRINTED_BY_RELEASES: &[&str] = &[
     "docs/reference/permissions.md#redis-acl-permissions",
 ];
 
-/// The alerts of those releases, each of which names its runbook.
+/// The paths that earlier releases print. Each only links to a page of the manual, so the index omits it.
+const REDIRECTS: &[&str] = &[
+    "docs/kubernetes-publishing.md",
+    "docs/kubernetes.md",
+    "docs/lease.md",
+    "docs/observability.md",
+    "docs/reference/rights.md",
+    "docs/servers.md",
+];
+
+/// The alerts of all releases, each of which names its runbook.
 const RELEASED_ALERTS: &str = "AppFailing ClockRateSuspicious EvictionPolicyBad ExtendMarginLow Flapping \
                                HeldByAnotherElector LeaderNotReady ListMismatch NoLeader NodeDown NodeQuarantined \
-                               NotScraped ProxyFailing PublishFailing QuorumAtRisk ReplicasGone TwoLeaders";
+                               NodesColocated NoReadyStandby NotScraped ProxyFailing PublishFailing QuorumAtRisk \
+                               ReplicasGone ReplicasRestarting TwoLeaders";
 
 #[test]
 fn every_page_that_a_release_prints_exists() {
     let runbooks = RELEASED_ALERTS.split(' ').map(|alert| format!("docs/runbooks/Redleader{alert}.md"));
-    let printed = PRINTED_BY_RELEASES.iter().map(|link| (*link).to_owned()).chain(runbooks);
+    let printed = PRINTED_BY_RELEASES.iter().chain(REDIRECTS).map(|link| (*link).to_owned()).chain(runbooks);
     let missing: Vec<String> = printed.filter(|link| !leads_somewhere(Path::new("README.md"), link)).collect();
     assert!(missing.is_empty(), "keep these pages and headings, with their text or a link: {missing:#?}");
 }
@@ -97,6 +109,10 @@ fn every_path_in_backticks_exists() {
 fn every_page_is_linked_from_the_index() {
     let index = std::fs::read_to_string("docs/README.md").unwrap();
     for document in documents() {
+        if REDIRECTS.iter().any(|redirect| document == Path::new(redirect)) {
+            continue;
+        }
+
         let Ok(page) = document.strip_prefix("docs") else { continue };
         let is_linked = index.contains(&format!("]({})", page.display()));
         assert!(is_linked || page.starts_with("runbooks") || page.ends_with("README.md"), "{}", page.display());
