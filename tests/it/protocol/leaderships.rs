@@ -7,6 +7,8 @@ use test_support::{
     boot_micros, boot_ms, figure, let_time_pass, scale, stays_true, wait_until,
 };
 
+/// A leadership ends before the next attempt starts, and leading again takes a larger token (rule 12).
+///
 /// The leader is partitioned until its deadline, and reconnected within 100 ms. It must report the loss first.
 ///
 /// Reported against another project: <https://github.com/kubernetes/kubernetes/issues/44887>
@@ -19,13 +21,18 @@ fn a_loss_is_reported_before_the_next_acquire() {
     let args = ["--ttl", "1s", "--node-timeout", "100ms", "--log-level", "debug"];
     let a = ReplicaOptions::new("job", "a", &urls).args(args).start();
     a.wait_elected(1, SOON);
+
     for term in 1..=5 {
         let token = a.wait_elected(term, SOON).number("token").unwrap();
         let before = a.metric("transitions_total", &[("event", "elected")]);
+
+        // No extend reaches a node, so the leader has to step down on its own clock.
         proxies.iter().for_each(|proxy| proxy.set(Mode::Blackhole));
         let stepping_down = a.wait_for_message("stepping down", term, SOON);
         assert_eq!(stepping_down.text("reason"), "renew-timeout");
         assert_eq!(a.readyz().0, 503, "ready while it steps down");
+
+        // Forget the old leadership's requests, and end the partition as soon as the loss is logged.
         proxies.iter().for_each(|proxy| proxy.clear());
         let end = a.wait_for_message("stepped down", term, SOON);
         proxies.iter().for_each(|proxy| proxy.set(Mode::Pass));
@@ -35,19 +42,25 @@ fn a_loss_is_reported_before_the_next_acquire() {
             "reconnected {} ms later",
             reconnected.saturating_sub(end.at())
         );
+
+        // The same replica wins again, but that must be a new leadership.
         let again = a.wait_elected(term + 1, SOON);
         assert!(stepping_down.at() <= end.at() && end.at() < again.at());
         assert_safe!(again.number("token").unwrap() > token, "the old leadership continues");
         assert_eq!(a.metric("transitions_total", &[("event", "elected")]), before + 1.0);
+
         // Only an acquire and an extend have twelve arguments. The old owner sent its last one before it reported the
         // loss.
         let requests = proxies.iter().flat_map(Proxy::seen).filter(|seen| seen.args.len() == 12);
         let first = requests.map(|seen| seen.boot_ms).min().expect("a new acquire");
         assert!(first >= end.at(), "acquire sent {} ms before the loss was logged", end.at() - first);
     }
+
     assert_eq!(a.metric("stepdowns_total", &[("reason", "renew-timeout")]), 5.0);
 }
 
+/// A replica that starts after the holder's crash waits only until a quorum of the keys has expired (rule 20).
+///
 /// Reported against another project: <https://github.com/kubernetes-client/csharp/issues/1599>
 #[test]
 #[ignore = "needs redis-server"]
@@ -56,12 +69,16 @@ fn a_new_replica_leads_as_soon_as_the_lock_has_expired() {
     let start = |who: &str| ReplicaOptions::new("job", who, &servers.urls()).args(["--ttl", "2s"]).start();
     let all: Vec<Replica> = ["a", "b", "c"].into_iter().map(start).collect();
     wait_until("there is a leader", SOON, || all.iter().any(Replica::leads));
+
     for expired in [true, false] {
+        // A killed leader releases nothing. The second pass needs a new one, because the first leaves no replica.
         let running: Vec<Replica> = if expired { Vec::new() } else { vec![start("left")] };
         running.iter().for_each(|replica| drop(replica.wait_elected(1, SOON)));
         for replica in all.iter().chain(&running) {
             replica.kill9();
         }
+
+        // The new replica starts after the keys have expired in the first pass, and before that in the second.
         if expired {
             wait_until("the keys are gone", SOON, || servers.values("job").iter().all(Option::is_none));
         }
@@ -69,12 +86,16 @@ fn a_new_replica_leads_as_soon_as_the_lock_has_expired() {
         let free_at = free_at / 1000;
         let late = start("late");
         let won = late.wait_elected(1, SOON).at();
+
+        // The delay counts from the first moment at which the replica was running and the lock was free.
         let after = won.saturating_sub(free_at.max(late.started_at()));
         let what = if expired { "after its start, all keys gone" } else { "after the keys expired" };
         figure("expired lock", &format!("a single candidate leads {after} ms {what}; ttl 2 s"));
         assert_safe!(won + 1 >= earliest / 1000, "elected before the keys had expired");
         assert!(won + 1 >= free_at, "elected before the lock was free");
         assert!(after < 1000, "{after} ms {what}");
+
+        // A graceful exit frees the lock for the next pass.
         late.term();
         assert_eq!(late.wait_exit(SOON), 0);
     }

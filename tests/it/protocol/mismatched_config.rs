@@ -70,6 +70,8 @@ fn lists_that_differ_by_more_make_two_leaders_and_are_reported() {
     figure("lists that differ by more (not guaranteed)", &format!("{report}; logged by a standby, rejected by doctor"));
 }
 
+/// A node that loses its data is untrusted for long enough to cover the holder's TTL (rule 21).
+///
 /// The ratio is that of 8 s to 30 s. A replica that has seen the longer TTL waits for it, even if all nodes lose their
 /// data.
 #[test]
@@ -77,21 +79,27 @@ fn lists_that_differ_by_more_make_two_leaders_and_are_reported() {
 fn a_replica_with_a_shorter_ttl_waits_out_the_longer_quarantine() {
     const LONG: u64 = 3750;
     const QUARANTINE: u64 = LONG * 11 / 10;
+
     let mut servers = Servers::start(3);
     let proxies: Vec<Proxy> = servers.iter().map(|server| Proxy::start(&server.address())).collect();
     let urls: Vec<String> = proxies.iter().map(Proxy::url).collect();
     let a = ReplicaOptions::new(LOCK, "a", &urls).args(["--ttl", "3750ms"]).start();
     a.wait_elected(1, SOON);
+
+    // The quarantine of b does not cover the holder's TTL, so b has to record that TTL before the nodes lose it.
     let b = replica(&servers, "b", &[0, 1, 2], "1s");
     let line = b.wait_for_message("quarantine grew", 1, SOON);
     assert_eq!(line.number("quarantine_ms"), Some(QUARANTINE));
     wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
     assert_eq!(b.leader_json()["quarantineMs"], QUARANTINE);
+
     // All nodes lose their data, and the partitioned leader keeps leading until its deadline.
     proxies.iter().for_each(|proxy| proxy.set(Mode::Blackhole));
     servers.iter_mut().for_each(Server::kill);
     let data_lost = boot_ms();
     servers.iter_mut().for_each(|server| server.start_again(Data::Lost));
+
+    // With only its own quarantine of 1.1 s, b would lead before the deadline of a.
     let won = at(&b.wait_elected(1, SOON));
     let end = at(&a.wait_for_message("stepped down", 1, SOON));
     figure(

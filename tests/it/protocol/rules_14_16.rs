@@ -114,6 +114,8 @@ fn the_first_release_on_a_server_takes_effect_without_any_reply() {
     wait_until("the release is executed", AT_ONCE, || until() == "0");
 }
 
+/// A replaced connection stays open for one node timeout, and carries the release of its acquire while there is no new
+/// connection (rules 15 and 16).
 #[test]
 #[ignore = "needs redis-server"]
 fn a_timed_out_connection_carries_the_release_and_closes_one_node_timeout_later() {
@@ -122,41 +124,56 @@ fn a_timed_out_connection_carries_the_release_and_closes_one_node_timeout_later(
     let hold = node.proxy.hold(Direction::Reply, b"slow:1");
     // Hold back the handshake, so that there is no new connection yet.
     let handshake = node.proxy.hold(Direction::Request, b"cluster");
+
+    // The node grants the lock but its reply never arrives, so the connection is silent and gets replaced.
     node.lock_client.set_live(Some(ATTEMPT));
     let round = node.lock_client.send(ATTEMPT, acquire("slow:1", TOKEN));
     let old = hold.caught(AT_ONCE);
     let reply = node.lock_client.reply(round);
     assert_eq!(reply.outcome, Outcome::Failed(Kind::Timeout));
     assert_eq!(node.lock_client.down(), Kind::Timeout);
+
     // The release follows its acquire and contains the whole script, because there is no time to wait for NOSCRIPT.
     node.lock_client.send(ATTEMPT, release("slow:1", TOKEN, Ended::Aborted));
     let seen = eventually("the release is written", AT_ONCE, || node.commands_with("aborted").pop());
     assert_eq!((seen.connection, seen.name.as_str()), (old, "EVAL"));
+
+    // The number of clients is back at its old value once the new connection is open and the old one is closed.
     handshake.release();
     node.lock_client.wait_up();
     wait_until("the old connection is closed", AT_ONCE, || node.clients() == before);
     assert!(clock::now().since(reply.received) >= NODE_TIMEOUT, "closed too early");
+
+    // The release has taken effect, although its reply was never read.
     assert_eq!(node.lock_client.verdict(lock_check()), Verdict::Free);
     hold.release();
 }
 
+/// A release uses the current connection, even if its acquire is still unanswered on a replaced one (rule 15).
 #[test]
 #[ignore = "needs redis-server"]
 fn a_release_does_not_follow_its_acquire_into_a_dead_connection() {
     const PATIENCE: Duration = Duration::from_secs(60);
     const NODE_TIMEOUT_MS: u64 = 450;
     let timers = ["--ttl", "2s", "--renew-every", "500ms", "--node-timeout", &format!("{NODE_TIMEOUT_MS}ms")];
-    let (others, server) = (Servers::start(2), Server::start(Flavour::Redis70, ServerOptions::new()));
+    let others = Servers::start(2);
+    let server = Server::start(Flavour::Redis70, ServerOptions::new());
+
     // The dead connection stays open for two node timeouts. On a busy host the release may miss that window.
     let (_running, dead, release) = eventually("a release while the dead connection is open", PATIENCE, || {
+        // The acquire never reaches the third node, and blocks all later requests on its connection.
         let proxy = Proxy::start(&server.address());
         let hold = proxy.hold(Direction::Request, b"holder:");
         let urls = [others.urls(), vec![proxy.url()]].concat();
         let leader = ReplicaOptions::new("job", "holder", &urls).args(timers).start();
         let dead = hold.caught(PATIENCE);
+
+        // The other two nodes are a quorum, so the replica wins and then replaces the silent connection.
         let is_held = || server.cli(&["EXISTS", "job"]).int() == Some(1);
         leader.wait_elected(1, PATIENCE);
         wait_until("an extend sets the key over a new connection", PATIENCE, is_held);
+
+        // The shutdown releases the lock. A release that is too late to have a choice of connections proves nothing.
         leader.term();
         let first =
             |word: &[u8]| proxy.seen().into_iter().find(|seen| seen.args.iter().any(|arg| arg.starts_with(word)));
@@ -164,6 +181,8 @@ fn a_release_does_not_follow_its_acquire_into_a_dead_connection() {
         let is_in_time = release.boot_ms < first(b"holder:")?.boot_ms + NODE_TIMEOUT_MS * 3 / 2;
         is_in_time.then_some(((proxy, leader), dead, release))
     });
+
+    // The node sets `over` to the released token, which distinguishes the release from an expiry.
     assert_ne!(release.connection, dead, "the release is lost, and the node stays blocked");
     let is_over = || release.has(&server.cli(&["HGET", "{job}:redleader", "over"]).text());
     wait_until("the node has executed the release", PATIENCE, is_over);
@@ -234,10 +253,13 @@ fn a_flushed_script_is_sent_whole_within_the_same_timeout() {
     assert_eq!(node.proxy.count("SCRIPT"), 0);
 }
 
+/// A request that still waits for its connection is dropped when its attempt is abandoned, so it leaves no grant to
+/// clean up (rules 14 and 16).
 #[test]
 #[ignore = "needs redis-server"]
 fn requests_of_an_abandoned_attempt_are_not_sent() {
     let mut node = proxied_node();
+
     // After NOSCRIPT, the whole script is not sent.
     node.server.cli(&["SCRIPT", "FLUSH"]);
     let hold = node.proxy.hold(Direction::Reply, b"NOSCRIPT");
@@ -247,6 +269,7 @@ fn requests_of_an_abandoned_attempt_are_not_sent() {
     node.lock_client.set_live(None);
     hold.release();
     assert_eq!(node.lock_client.reply(round).outcome, Outcome::Unsent);
+
     // A request that is queued behind a lock check is not sent either.
     assert!(matches!(node.lock_client.ask(lock_check()), Outcome::Answer(_)));
     let hold = node.proxy.hold(Direction::Reply, b"free");
@@ -257,9 +280,13 @@ fn requests_of_an_abandoned_attempt_are_not_sent() {
     node.lock_client.set_live(Some(7));
     let reply = node.lock_client.reply(round);
     assert_eq!((reply.outcome, reply.sent), (Outcome::Unsent, reply.received));
+
+    // The connection is usable again, so a request that was still queued would be sent now.
     hold.release();
     assert!(matches!(node.lock_client.reply(first).outcome, Outcome::Answer(_)));
     assert_eq!(node.lock_client.verdict(lock_check()), Verdict::Free);
+
+    // The node has received only the request that it answered with NOSCRIPT.
     let names: Vec<String> = node.commands_with("over:1").into_iter().map(|seen| seen.name).collect();
     assert_eq!(names, ["EVALSHA"]);
     assert!(node.commands_with("over:2").is_empty() && !node.exists());

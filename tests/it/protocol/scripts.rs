@@ -83,6 +83,8 @@ fn rule_1_a_reply_contains_the_full_state() {
     });
 }
 
+/// A node has no vote for one quarantine if its marker is missing, unreadable, another run's or from the future
+/// (rule 2).
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_2_a_node_that_is_new_or_has_lost_its_data_has_no_vote_for_a_quarantine() {
@@ -96,6 +98,7 @@ fn rule_2_a_node_that_is_new_or_has_lost_its_data_has_no_vote_for_a_quarantine()
         assert!(b.lock_client.answer(lock_check()).quarantined);
         assert_eq!(b.lock_client.answer(lock_check()).verdict, Verdict::Free);
         b.wait_for_vote();
+
         // After FLUSHALL the leader refills the key, but the vote counts only after a quarantine.
         b.server.cli(&["FLUSHALL"]);
         assert_eq!(b.lock_client.verdict(acquire("f:1", T + 60)), Verdict::Quarantined);
@@ -104,18 +107,23 @@ fn rule_2_a_node_that_is_new_or_has_lost_its_data_has_no_vote_for_a_quarantine()
         let answer = b.lock_client.answer(extend("f:0", T + 55));
         assert_eq!((answer.verdict, answer.quarantined), (Verdict::Extended, true));
         wait_until("the node votes", SOON, || !b.lock_client.answer(extend("f:0", T + 55)).quarantined);
+
         // A restart causes a quarantine, with or without the data.
         b.server.restart(Data::Lost);
         wait_until("the node is up again", SOON, || matches!(b.lock_client.ask(observe()), Outcome::Answer(_)));
         assert!(b.lock_client.answer(observe()).quarantined);
         assert_eq!(b.server.cli(&["EXISTS", STATE]).int(), Some(0));
         b.wait_for_vote();
+
+        // A marker that does not match this server run and its clock cannot prove that the node has kept its grants.
         b.server.cli(&["HSET", STATE, "run", "0123456789abcdef"]);
         assert!(b.lock_client.answer(extend("f:0", T + 55)).quarantined, "another run's marker");
         b.wait_for_vote();
+
         b.server.cli(&["HSET", STATE, "born", "99999999999999"]);
         assert!(b.lock_client.answer(lock_check()).quarantined, "a marker from the future");
         b.wait_for_vote();
+
         b.server.cli(&["HSET", STATE, "born", "x"]);
         assert!(b.lock_client.answer(lock_check()).quarantined, "an unreadable marker");
     });
@@ -146,10 +154,12 @@ fn rule_2_where_scripts_may_not_call_info_the_connections_own_run_id_is_used() {
     });
 }
 
+/// A foreign key is reported and never changed, and the recorded owner's key lasts for at most one TTL (rule 3).
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_3_a_key_without_expiry_is_reported_and_an_excessive_ttl_is_shortened() {
     on_every_voter(|b| {
+        // A key without an expiry gives no time at which the node will be free.
         b.server.cli(&["SET", LOCK, "someone"]);
         let answer = b.lock_client.answer(lock_check());
         assert_eq!((answer.verdict, answer.left, answer.owner_token), (Verdict::Seen, None, None));
@@ -157,12 +167,14 @@ fn rule_3_a_key_without_expiry_is_reported_and_an_excessive_ttl_is_shortened() {
         assert_eq!(b.lock_client.answer(acquire("a:1", T)).left, None);
         assert_eq!(b.lock_client.verdict(extend("a:1", T)), Verdict::LostOwner);
         assert_eq!((b.key().as_str(), b.left()), ("someone", -1), "a foreign key was touched");
+
         // A foreign owner value of any size and any bytes.
         b.server.cli(&["SET", LOCK, &"x".repeat(1_000_000), "PX", "60000"]);
         let answer = b.lock_client.answer(lock_check());
         assert_eq!(answer.owner.unwrap().as_str().len(), 512);
         assert!(b.left() > 50_000, "a foreign key's TTL was shortened");
         b.server.cli(&["DEL", LOCK]);
+
         // Our own key, after the node's clock has stepped back.
         b.lock_client.answer(acquire("a:1", T));
         b.server.cli(&["PEXPIRE", LOCK, "60000"]);
@@ -173,14 +185,17 @@ fn rule_3_a_key_without_expiry_is_reported_and_an_excessive_ttl_is_shortened() {
     });
 }
 
+/// A node grants the lock only to its current owner, or if it is free and the token is above its largest (rule 4).
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_4_acquire_grants_only_a_free_lock_to_a_larger_token() {
     on_every_voter(|b| {
+        // A larger token does not take a lock that is held.
         assert_eq!(b.lock_client.verdict(acquire("a:1", T)), Verdict::Granted);
         let answer = b.lock_client.answer(acquire("b:1", T + 5));
         assert_eq!((answer.verdict, answer.owner), (Verdict::Held, Some(Owner::found("a:1"))));
         assert_eq!(b.state("token"), T.to_string(), "a rejected acquire stored its token");
+
         // A repeated acquire renews the key. A larger token is stored, and a smaller one is not.
         b.server.cli(&["PEXPIRE", LOCK, "100"]);
         assert_eq!(b.lock_client.answer(acquire("a:1", T)).token, T);
@@ -189,11 +204,13 @@ fn rule_4_acquire_grants_only_a_free_lock_to_a_larger_token() {
         assert_eq!((answer.token, answer.owner_token), (T + 7, Some(T + 7)));
         assert_eq!(b.state("token"), (T + 7).to_string());
         assert_eq!(b.lock_client.answer(acquire("a:1", T + 1)).token, T + 7);
+
         // If the key is deleted or evicted, others wait for the owner's remaining validity, and at most for its TTL.
         b.server.cli(&["DEL", LOCK]);
         let answer = b.lock_client.answer(acquire("b:1", T + 9));
         assert_eq!((answer.verdict, answer.owner), (Verdict::Held, Some(Owner::found("a:1"))));
         assert!(answer.left.is_some_and(|left| left > Duration::ZERO && left <= Duration::from_millis(500)));
+
         // After the clock has stepped back, the elapsed time is unknown, so the owner gets one full TTL, once.
         b.server.cli(&["HSET", STATE, "until", "9999999999999"]);
         let full_ttl = Some(Duration::from_millis(500));
@@ -205,6 +222,8 @@ fn rule_4_acquire_grants_only_a_free_lock_to_a_larger_token() {
         wait_until("the lock is granted after one TTL", SOON, || {
             b.lock_client.verdict(acquire("b:1", T + 9)) == Verdict::Granted
         });
+
+        // Even a free lock needs a larger token. The rejection reports the token that the candidate has to exceed.
         b.lock_client.ask(release("b:1", T + 9, Ended::Released));
         assert_eq!(b.lock_client.verdict(acquire("d:1", T + 9)), Verdict::Outdated);
         assert_eq!(b.lock_client.answer(acquire("d:1", T + 8)).token, T + 9);
@@ -212,31 +231,40 @@ fn rule_4_acquire_grants_only_a_free_lock_to_a_larger_token() {
     });
 }
 
+/// An extend renews the caller's own key, and refills a missing key only for an unfinished leadership (rule 5).
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_5_extend_renews_or_refills_only_a_current_leadership() {
     on_every_voter(|b| {
+        // The shortened expiry makes the renewal visible. The extend also marks all earlier leaderships as finished.
         b.lock_client.answer(acquire("a:1", T));
         b.server.cli(&["PEXPIRE", LOCK, "100"]);
         let answer = b.lock_client.answer(extend("a:1", T));
         assert_eq!((answer.verdict, answer.over), (Verdict::Extended, T - 1));
         assert!(b.left() > 400);
         assert_eq!(b.state("over"), (T - 1).to_string());
+
+        // A deleted or evicted key must not cost the leader its vote.
         b.server.cli(&["DEL", LOCK]);
         assert_eq!(b.lock_client.verdict(extend("a:1", T)), Verdict::Refilled);
         assert_eq!(b.key(), "a:1");
+
         // The key is missing, and another owner's validity has not expired.
         b.server.cli(&["DEL", LOCK]);
         let answer = b.lock_client.answer(extend("z:1", T + 1));
         assert_eq!((answer.verdict, answer.owner), (Verdict::LostOwner, Some(Owner::found("a:1"))));
         assert_eq!(b.lock_client.verdict(extend("a:1", T)), Verdict::Refilled);
+
         // The key belongs to another owner.
         let answer = b.lock_client.answer(extend("z:1", T + 1));
         assert_eq!((answer.verdict, answer.owner), (Verdict::LostOwner, Some(Owner::found("a:1"))));
+
+        // The release raises `over`, so that a late extend cannot recreate the key.
         assert!(b.lock_client.deleted(release("a:1", T, Ended::Released)));
         let answer = b.lock_client.answer(extend("a:1", T));
         assert_eq!((answer.verdict, answer.over), (Verdict::LostOver, T));
         assert_eq!(b.server.cli(&["EXISTS", LOCK]).int(), Some(0), "a late extend has brought the key back");
+
         // A refill succeeds even if an aborted attempt has used up a larger token.
         b.lock_client.ask(release("c:1", T + 20, Ended::Aborted));
         let answer = b.lock_client.answer(extend("e:1", T + 10));
@@ -285,28 +313,36 @@ fn rule_6_only_its_owners_release_ends_a_reservation() {
     assert_eq!(b.lock_client.verdict(acquire("c:1", T + 2)), Verdict::Granted);
 }
 
+/// A release deletes only the caller's key, and burns its token whether or not the key was there (rule 6).
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn rule_6_release_deletes_only_its_own_key_and_uses_up_its_token() {
     on_every_voter(|b| {
+        // The release of a leadership marks it as finished, and ends its reservation.
         b.lock_client.answer(acquire("a:1", T));
         assert!(b.lock_client.deleted(release("a:1", T, Ended::Released)));
         assert_eq!((b.state("over"), b.state("until")), (T.to_string(), "0".to_owned()));
         assert_eq!(b.lock_client.verdict(acquire("a:1", T)), Verdict::Outdated, "a late acquire after its own release");
+
         // An attempt that is aborted before it arrives still uses up its token, but ends no leadership.
         assert!(!b.lock_client.deleted(release("c:1", T + 20, Ended::Aborted)));
         assert_eq!(b.state("over"), T.to_string());
         let answer = b.lock_client.answer(acquire("c:1", T + 20));
         assert_eq!((answer.verdict, answer.token), (Verdict::Outdated, T + 20));
+
+        // A late release must not free the lock of a later owner.
         assert_eq!(b.lock_client.verdict(acquire("d:1", T + 21)), Verdict::Granted);
         assert!(!b.lock_client.deleted(release("a:1", T, Ended::Released)), "another attempt's key");
         assert_eq!(b.key(), "d:1");
         assert!(b.lock_client.deleted(release("d:1", T + 21, Ended::Aborted)));
+
         // An unreadable state does not prevent deleting the key.
         assert_eq!(b.lock_client.verdict(acquire("g:1", (1 << 53) - 1)), Verdict::Granted);
         assert_eq!(b.state("token"), "9007199254740991");
         b.server.cli(&["HSET", STATE, "token", "9007199254740993"]);
         assert!(b.lock_client.deleted(release("g:1", (1 << 53) - 1, Ended::Released)));
+
+        // Neither does a state that is not a hash.
         b.server.cli(&["DEL", STATE]);
         b.server.cli(&["SET", LOCK, "h:1"]);
         b.server.cli(&["SET", STATE, "text"]);

@@ -286,6 +286,8 @@ impl NodePair {
         }
         let real = script::outcome(what, &redis::parse_redis_value(&reply.encode()).unwrap());
         *self.reply_counts.entry(reply_name(&real)).or_default() += 1;
+
+        // The simulated node runs at the server's time, so that both compute the same expiries.
         let time = match &real {
             Outcome::Answer(answer) => answer.time_us,
             Outcome::Released { time_us, .. } => *time_us,
@@ -295,6 +297,8 @@ impl NodePair {
         // clock between readings, so its time can also go back by some microseconds (valkey-io/valkey#3193).
         let tolerance = TOLERANCE_MS + seen.time.saturating_sub(seen.before) / 1000;
         self.slow += u64::from(tolerance > TOLERANCE_MS);
+
+        // Work on a copy, because a second comparison may need the original state.
         let mut expected = self.node.clone();
         let (ours, _) = apply(&mut expected, time, self.scripts.list(), what);
         let difference = match is_same(&ours, &real, tolerance) {
@@ -304,10 +308,13 @@ impl NodePair {
             },
             false => format!("{what:?} is answered\n  {real:?}\nand not\n  {ours:?}"),
         };
+
         // In a key's last millisecond, the server may have checked the expiry slightly earlier or later.
         if !expires_at_about(&self.node, time / 1000, tolerance) {
             return Err(difference);
         }
+
+        // Compare again with the opposite assumption about the expiry.
         let mut other = self.node.clone();
         let is_present = other.owner(time / 1000).is_some();
         other.lock = if is_present { None } else { other.lock.map(|lock| unexpired(lock, time)) };
@@ -315,6 +322,7 @@ impl NodePair {
         if !is_same(&ours, &real, tolerance) || compare_keys(&other, &seen, Some(tolerance)).is_err() {
             return Err(difference);
         }
+
         self.ambiguous += 1;
         self.sync_and_compare(other, seen)
     }

@@ -10,6 +10,7 @@ use test_support::{
 
 const READYZ: &[u8] = b"GET /readyz HTTP/1.1\r\nHost: replica\r\n\r\n";
 
+/// A leadership ends at its deadline even if the process is stopped, and no late extend restores it (rules 5 and 12).
 #[test]
 #[ignore = "needs Redis 6.2: make test-all"]
 fn a_stopped_leader_does_not_lead_when_it_continues() {
@@ -50,6 +51,7 @@ fn stop_and_resume(timers: Timers, flavour: Flavour, nodes: usize) {
         let first = connection.read_response(false).expect("a response");
         assert_safe!(first.status == 503, "{name}: two leaders: on the {which} connection, {}", first.body);
     }
+
     // The extend finally arrives, long after its leadership has ended.
     hold.release();
     wait_until("the late extend is executed", PATIENCE, || {
@@ -57,6 +59,8 @@ fn stop_and_resume(timers: Timers, flavour: Flavour, nodes: usize) {
         let ran = |line: &MonitorLine| !line.is_script() && line.args.contains(&owner) && line.args.contains(&ttl);
         monitors[0].lines().iter().any(ran)
     });
+
+    // The monitors also reveal a change to the successor's key that is too brief for polling.
     stays_true(&format!("{name}: all nodes hold the other's key"), ms(timers.ttl), || {
         servers.holding(LOCK, &other_owner) == nodes
     });
@@ -66,6 +70,8 @@ fn stop_and_resume(timers: Timers, flavour: Flavour, nodes: usize) {
         let wrong = lines.iter().find(|line| line.is_script() && touched(&line.name) && line.args[0] == LOCK);
         assert!(wrong.is_none(), "{name}: the key was touched on node {node}: {wrong:?}");
     }
+
+    // The old leader reports the end of its leadership, and the successor keeps its own.
     let replica = candidates.replica(led.slot);
     let end = replica.wait_for_message("stepped down", 1, PATIENCE);
     assert_eq!(end.number("token"), Some(led.token));

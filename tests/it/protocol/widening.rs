@@ -94,26 +94,37 @@ fn a_bare_majority_is_widened_within_two_extends() {
     assert_eq!(fixture.leader.logged("elected").len(), 1);
 }
 
+/// A leader that won with a bare majority survives the data loss of one of those nodes, because its extends have
+/// refilled the others (rules 5 and 13).
 #[test]
 #[ignore = "needs redis-server"]
 fn an_empty_node_makes_no_second_leader() {
     let mut fixture = Fixture::start("job");
     fixture.unblock();
     wait_until("all five nodes hold the key", BRIEF, || fixture.nodes.holding("job", &fixture.owner) == 5);
+
+    // Frequent wake-ups make the rival check the lock often, so that it would notice even a briefly free quorum.
     let rival = ReplicaOptions::new("job", "b", &fixture.nodes.urls()).args(TTL).start();
     wait_until("the rival sees the leader", BRIEF, || rival.leader_json()["holder"] == "a");
     let publisher = WakeUpPublisher::start(&fixture.nodes[0], "job");
     let meter = OverlapMeter::of([&fixture.leader, &rival]);
     let monitor = fixture.nodes[0].monitor();
+
+    // Without the refills, this node and the last two would be a free quorum after the quarantine.
     fixture.nodes[2].restart(Data::Lost);
     let is_steady = || rival.logged("elected").is_empty() && fixture.leader.leads();
     stays_true("the leader leads and the rival does not", RENEW * 12, is_steady);
     drop(publisher);
-    let (requests, is_rival) = (monitor.requests(), |arg: &String| arg.starts_with("b:"));
+
+    // The result proves something only if the rival kept trying. A lock check has six arguments.
+    let requests = monitor.requests();
+    let is_rival = |arg: &String| arg.starts_with("b:");
     let scripts = requests.iter().filter(|line| line.name == "EVALSHA");
     let rival_requests = scripts.filter(|line| line.args.len() == 6 || line.args.iter().any(is_rival)).count();
     figure("bare majority", &format!("the rival sent {rival_requests} requests in {} ms", (RENEW * 12).as_millis()));
     assert!(rival_requests >= 40, "the rival sent only {rival_requests} requests");
+
+    // The data loss has caused neither an overlap nor a step-down.
     assert!(meter.finish() > 0, "no replica was ever ready");
     assert_eq!(fixture.nodes.holding("job", &fixture.owner), 5, "the empty node must be refilled");
     for word in ["stepping down", "stepped down"] {

@@ -328,9 +328,12 @@ impl Case {
         let candidate = Arc::make_mut(&mut world.candidates[slot]);
         input(&mut candidate.core, now);
         candidate.supply_nonce();
+
+        // The invariants compare the leadership before and after the input.
         let before = candidate.belief;
         candidate.belief = candidate.core.belief().map(|belief| (belief.token, belief.deadline));
-        let (mut asks, mut elected) = (Vec::new(), Vec::new());
+        let mut asks = Vec::new();
+        let mut elected = Vec::new();
         while let Some(action) = candidate.core.poll_action() {
             match action {
                 Action::Ask(node, ask) => asks.push((node, ask)),
@@ -340,6 +343,8 @@ impl Case {
         }
         let live = candidate.core.live_attempt();
         let was_live = std::mem::replace(&mut candidate.live, live);
+
+        // A leadership ends at its deadline, and nothing restores it (rule 12).
         match (before, candidate.belief) {
             (_, Some((_, deadline))) if now >= deadline => world.violation = Some("a leadership outlasts its deadline"),
             (Some((old, ended)), Some((token, _))) if old == token && now >= ended => {
@@ -347,6 +352,8 @@ impl Case {
             }
             _ => {}
         }
+
+        // Each leadership has a larger token than all earlier ones (rule 18).
         for token in elected {
             world.wins += 1;
             if token <= world.last_token {
@@ -354,9 +361,12 @@ impl Case {
             }
             world.last_token = world.last_token.max(token);
         }
+
         if (0..CANDIDATES).filter(|slot| self.is_leading(world, *slot)).count() > 1 {
             world.violation = Some("two leaders");
         }
+
+        // The links learn the current attempt first, because they drop the requests of any other.
         for node in (0..NODES).filter(|_| live != was_live) {
             self.with_link(world, slot, node, |link, now| link.set_live(now, 0, live));
         }

@@ -191,16 +191,21 @@ impl World {
     /// Runs the driver's steps after an input, in the driver's order.
     fn run_actions(&mut self, slot: usize) {
         let now = self.clock_now(slot);
+        // The first half stays empty, because the core may overwrite it with the host fingerprint.
         let mut nonce = [0; 16];
         nonce[8..].copy_from_slice(&self.nonces.next().to_le_bytes());
         let Some(process) = &mut self.candidates[slot].process else { return };
         if process.core.wants_nonce() {
             process.core.supply(nonce);
         }
+
+        // The links drop the unsent requests of an attempt that has ended.
         let leadership = process.core.leadership();
         let live = process.core.live_attempt();
         process.links.iter_mut().for_each(|link| link.set_live(now, 0, live));
-        let (mut asks, mut reports) = (Vec::new(), Vec::new());
+
+        let mut asks = Vec::new();
+        let mut reports = Vec::new();
         while let Some(action) = process.core.poll_action() {
             match action {
                 Action::Ask(node, ask) => asks.push((node, ask)),
@@ -208,10 +213,15 @@ impl World {
             }
         }
         process.ticks.asks += asks.len() as u64;
-        let (is_finished, refused, nodes) = (process.core.is_finished(), process.core.refused(), process.links.len());
+
+        // One input causes a bounded number of actions.
+        let is_finished = process.core.is_finished();
+        let refused = process.core.refused();
+        let nodes = process.links.len();
         if asks.len() > 2 * nodes + 1 || reports.len() > 3 * nodes + 8 {
             self.fail(&format!("candidate {slot}: {} asks and {} events at one turn", asks.len(), reports.len()));
         }
+
         if let Some(refused) = refused {
             // The only valid reason to give up is two names that resolve to one server from the start.
             if refused.iter().any(|(_, kind)| *kind != Kind::SameNode) {
@@ -220,15 +230,20 @@ impl World {
             self.count("rejections");
             return self.terminate(slot);
         }
+
+        // The leadership is published before any request is sent, so that it ends before its release (rule 13).
         self.check_clean_up(slot, &asks, &reports);
         reports.iter().for_each(|event| self.check_event(slot, event));
         self.check_published(slot, &leadership);
         self.simulate_work(slot);
+
         if self.is_fault_period()
             && reports.iter().any(|event| matches!(event, Report::Elected { .. } | Report::Former { .. }))
         {
             self.disrupt_winner(slot);
         }
+
+        // A process can stall after it has decided on its requests and before it writes them.
         if !asks.is_empty() && self.is_fault_period() && self.profile.stall > 0 && self.net.permille(self.profile.stall)
         {
             let id = self.process_id(slot);
@@ -238,6 +253,7 @@ impl World {
         } else {
             self.ask_all(slot, asks);
         }
+
         if is_finished {
             self.terminate(slot);
         }

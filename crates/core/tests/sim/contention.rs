@@ -75,9 +75,12 @@ fn times(free: Free, candidates: usize, nodes: usize, trip: u64) -> Vec<u64> {
             let leads = world.run_until(deadline, |world| elected(world) > elections);
             assert!(leads, "seed {seed}: {:?}", world.failure);
             elections = elected(&world);
+
             // Let every standby discover the leader first.
             let settled = world.now + world.fault_rng.between(4_000_000, 8_000_000);
             world.run_until(settled, |_| false);
+
+            // An expired lock is free once a quorum of its keys is gone, which is at the median expiry.
             let leader = world.last_leader.expect("a leader was elected");
             let began = match free {
                 Free::Released => {
@@ -95,12 +98,16 @@ fn times(free: Free, candidates: usize, nodes: usize, trip: u64) -> Vec<u64> {
                     ends[nodes / 2]
                 }
             };
+
             let deadline = world.now + 100_000_000;
             assert!(world.run_until(deadline, |world| elected(world) > elections), "seed {seed}: {:?}", world.failure);
             times.push(world.now.saturating_sub(began));
+
+            // The winner is the next iteration's leader, so that iteration must not wait for another election.
             elections = elected(&world) - 1;
         }
     }
+
     times.sort_unstable();
     times
 }

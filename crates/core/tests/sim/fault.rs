@@ -163,6 +163,8 @@ impl World {
             self.step_all_back();
         }
         self.note(&format!("calm begins: servers {healthy:?} are healthy"));
+
+        // The healthy servers must be reachable and able to vote, which also requires clocks that agree (rule 9).
         for server in healthy {
             self.heal_server(server);
             self.thaw(server);
@@ -181,12 +183,16 @@ impl World {
                 self.paths[slot][server].cut_down = false;
             }
         }
+
+        // In half of the periods, the election cannot rely on the remaining servers.
         self.is_fault_free = self.fault_rng.permille(500);
         for server in 0..self.servers.len() {
             if self.is_fault_free && !self.healthy.contains(&server) {
                 self.disable_voting(server);
             }
         }
+
+        // Undo the candidates' own faults: pauses, misrouted addresses and failed apps.
         self.choose_partitioned();
         for slot in 0..self.candidates.len() {
             self.resume(slot);
@@ -202,6 +208,8 @@ impl World {
                 self.feed(slot, Feed::Request(Request::Health(true)));
             }
         }
+
+        // The check can demand a leader only if a connected candidate campaigns.
         let is_campaigning = |c: &crate::candidate::Candidate| {
             c.process.is_some() && !c.is_draining && !c.is_partitioned && c.stopping_since.is_none()
         };
@@ -210,6 +218,7 @@ impl World {
             self.terminate(slot);
             self.start(slot);
         }
+
         self.schedule(self.now + self.quiet_bound(), Event::Check);
     }
 

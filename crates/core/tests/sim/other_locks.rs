@@ -58,35 +58,48 @@ impl World {
     }
 }
 
-/// Without other faults, each node's validity is still extended once per interval.
+/// Without other faults, each node's validity is still extended once per interval (rule 16).
 #[test]
 fn validities_are_extended_while_other_locks_replace_connections() {
-    let (mut idle, mut busy) = (0, 0);
+    let mut idle = 0;
+    let mut busy = 0;
     for seed in 0..40 {
+        // Another lock interferes with every request.
         let mut world = world(seed, 2, if seed % 2 == 0 { 3 } else { 5 }, 50_000);
         world.profile.others = 1000;
         assert!(world.run_until(100_000_000, |world| world.last_leader.is_some()), "{:?}", world.failure);
+
         let leader = world.last_leader.expect("a leader was elected");
         let token = world.candidates[leader].published.expect("the leadership is published").token;
         let process = world.candidates[leader].process.as_ref().expect("the leader is running");
-        let (every, validity, ttl) = (process.extend_every, process.validity, micros(process.ttl));
+        let every = process.extend_every;
+        let validity = process.validity;
+        let ttl = micros(process.ttl);
+
         // The first extend reaches all nodes.
         let settled = world.now + micros(every + world.profile.node_timeout);
         world.run_until(settled, |_| false);
+
+        // A validity falls below this bound only if its node has missed an extend.
         let min_validity = validity - every - world.profile.node_timeout;
         let is_short = |world: &World| {
-            let (now, process) =
-                (world.clock_now(leader), world.candidates[leader].process.as_ref().expect("the leader is running"));
+            let now = world.clock_now(leader);
+            let process = world.candidates[leader].process.as_ref().expect("the leader is running");
             process.core.leadership().nodes.iter().any(|node| node.lease.is_none_or(|until| until < now + min_validity))
         };
         let end = world.now + 40 * ttl;
         assert!(!world.run_until(end, is_short), "seed {seed}: a validity was not extended in time");
+
+        // The same leadership must have lasted throughout.
         let current_token = world.candidates[leader].published.map(|belief| belief.token);
         assert_eq!((current_token, world.failure.as_ref()), (Some(token), None), "seed {seed}");
+
         let count = |what| world.counts.get(&(what, "")).copied().unwrap_or_default();
         idle += count("replaced while idle");
         busy += count("replaced under a request");
     }
+
+    // The result proves something only if both kinds of replacement were frequent.
     println!("connections replaced: {idle} while idle, {busy} under a request");
     assert!(idle > 1000 && busy > 1000, "too few replacements: {idle} idle, {busy} busy");
 }

@@ -259,11 +259,13 @@ fn each_violated_assumption_produces_two_leaders() {
 
 /// Activates each mutant in turn and prints a table of the violations. Panics if a mutant survives.
 fn report_mutants(what: &str, mutants: &[Mutant]) {
+    // Mutants are expected to panic, and those messages would break up the table.
     std::panic::set_hook(Box::new(|_| {}));
     let only = setting("PLANT");
     let mut missed = Vec::new();
     println!("| {what} | component | invariant | found after steps | shortest failing history, seed | failure |");
     println!("|---|---|---|---|---|---|");
+
     for mutant in
         mutants.iter().copied().filter(|mutant| only.as_ref().is_none_or(|only| *only == format!("{mutant:?}")))
     {
@@ -275,12 +277,15 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
             "this core has no mutants: make mutants"
         );
         let (text, component) = (mutant.text(), format!("{:?}", mutant.component()).to_lowercase());
+
+        // Some mutants show only in a simulation of their own.
         if mutant == Mutant::SplitSleeps
             && let Some(slow) = find_slow_election()
         {
             println!("| {text} | {component} | I3 | at once | contention | {slow} |");
             continue;
         }
+
         if mutant.component() == Component::Lease {
             match (1..=MUTANT_SEEDS).find_map(|seed| lease::failure(seed, mutant)) {
                 Some(message) => {
@@ -290,6 +295,7 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
             }
             continue;
         }
+
         if mutant.component() == Component::App {
             match (1..=MUTANT_SEEDS).find_map(|seed| app::history(seed).err()) {
                 Some(message) => {
@@ -299,6 +305,7 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
             }
             continue;
         }
+
         if mutant.component() == Component::Gap {
             match failure_modes::first_failure() {
                 Some(message) => println!("| {text} | {component} | I3 | at once | failure modes | {message} |"),
@@ -306,6 +313,7 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
             }
             continue;
         }
+
         if Mutant::OF_REPLICATION.contains(&mutant) {
             match (1..=MUTANT_SEEDS).find_map(|seed| replication::failure(seed, Some(mutant))) {
                 Some(message) => {
@@ -315,6 +323,8 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
             }
             continue;
         }
+
+        // All others must fail a random history. The shortest failure is the easiest to read.
         let range = Range { first: 1, seeds: MUTANT_SEEDS, seconds: None, failures: MUTANT_FAILURES };
         let totals = histories(range, Some(mutant));
         match totals.failures.iter().min_by_key(|failure| failure.step) {
@@ -331,6 +341,7 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
             }
         }
     }
+
     let _ = std::panic::take_hook();
     assert!(missed.is_empty(), "surviving mutants: {missed:?}");
 }

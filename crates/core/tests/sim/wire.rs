@@ -69,11 +69,14 @@ impl World {
         let server = self.wires[wire].server;
         let path = self.paths[slot][server];
         let is_fault_period = self.is_fault_period_at(server);
-        let (node_timeout, late) = (micros(self.profile.node_timeout), self.profile.max_late);
+        let node_timeout = micros(self.profile.node_timeout);
+        let late = self.profile.max_late;
         let is_cut = match direction {
             Direction::Up => path.cut_up,
             Direction::Down => path.cut_down,
         };
+
+        // A partition loses or delays every message, and other faults affect only some.
         let mut delay = self.net.between(path.trip / 2, path.trip);
         let mut is_lost = false;
         if is_cut {
@@ -90,6 +93,8 @@ impl World {
                 delay += self.net.between(0, 2 * node_timeout);
             }
         }
+
+        // As in TCP, no message arrives after a lost one, and none overtakes another.
         let now = self.now;
         let wire = &mut self.wires[wire];
         let (is_dead, last) = match direction {
@@ -106,12 +111,17 @@ impl World {
 
     pub fn arrive(&mut self, message: Message) {
         let Wire { server, epoch, .. } = self.wires[message.wire];
-        let (slot, node) = (message.from.slot, message.node);
+        let slot = message.from.slot;
+        let node = message.node;
         let target = &mut self.servers[server];
+
+        // A hung server keeps its connections, and runs their requests when it continues.
         if target.is_hung && target.epoch == epoch && target.is_up {
             target.waiting.push(Event::Arrive(Box::new(message)));
             return;
         }
+
+        // The connection has ended with its server run. The client learns that only if the reset can reach it.
         if !target.is_up || target.epoch != epoch {
             let is_silent = target.is_blackholed || self.paths[slot][server].cut_down;
             if !is_silent {
@@ -120,11 +130,15 @@ impl World {
             }
             return;
         }
+
+        // A script that is not cached gets NOSCRIPT, and has no effect.
         let script = script_bit(&message.what);
         if !message.tag.is_full_script && target.cached_scripts & script != script {
             return self.send_back(message, None);
         }
         target.cached_scripts |= script;
+
+        // A request takes effect even if its sender has died or no longer waits for it.
         self.steps += 1;
         let awaited = self.is_alive(message.from)
             && self.candidates[slot]
@@ -134,21 +148,26 @@ impl World {
         if !awaited {
             self.count("late effects");
         }
+
         let time = self.node_time(server);
         let list = std::mem::take(&mut self.candidates[slot].list_text);
         let before = self.servers[server].state.lock.clone();
         let (mut outcome, published) = self.apply(&message, time, &list);
         self.candidates[slot].list_text = list;
+
+        // The node's model has no channels, so the world counts the subscribers.
         if let Outcome::Survey { subscribers, .. } = &mut outcome {
             let listens = |candidate: &&Candidate| candidate.process.is_some() && candidate.list.contains(&server);
             *subscribers = Some(self.candidates.iter().filter(listens).count() as u64);
         }
+
         if self.trace.is_on() {
             let late = if awaited { "" } else { " (late)" };
             self.note(&format!("server {server} is asked by candidate {slot}{late}: {:?}: {outcome:?}", message.what));
         }
         self.check_applied(server, &message, &outcome);
         self.check_others_key(server, &message, before);
+
         if published {
             self.publish_wake(server);
         }

@@ -404,6 +404,8 @@ impl World {
         if self.candidates[slot].process.is_some() {
             return;
         }
+
+        // Replicas may list the same nodes in different orders, so the text that they compare is sorted.
         let timing = self.profile.timing(&mut self.fault_rng, self.mutant == Some(Mutant::OwnQuarantine));
         let timing = self.scripted.clone().unwrap_or(timing);
         let mut list = self.profile.lists[self.fault_rng.index(self.profile.lists.len())].clone();
@@ -412,6 +414,7 @@ impl World {
         let mut sorted = list.clone();
         sorted.sort_unstable();
         let list_text = sorted.iter().map(|server| format!("{server:08x}")).collect::<Vec<_>>().join(",");
+
         let candidate = &mut self.candidates[slot];
         candidate.generation += 1;
         let now = Moment::from_micros(candidate.clock.read(self.now));
@@ -436,6 +439,7 @@ impl World {
                 if candidate.is_guarded { DeadHolder::Wrapper } else { DeadHolder::Sidecar { min_tenure } };
             core.recover_lock(Some([u8::try_from(slot).unwrap(); 8]), Some(dead_holder));
         }
+
         candidate.process = Some(Process {
             core,
             recovered_owner: None,
@@ -457,6 +461,8 @@ impl World {
             connect_timeout: timing.connect_timeout(),
             links,
         });
+
+        // The candidate outlives its processes, and must not pass the last one's state on.
         candidate.is_draining = false;
         candidate.is_healthy = true;
         candidate.work = None;
@@ -464,9 +470,13 @@ impl World {
         candidate.stopping_since = None;
         candidate.list = list;
         candidate.list_text = list_text;
-        let (nodes, list) = (candidate.list.len(), candidate.list.clone());
+
+        let nodes = candidate.list.len();
+        let list = candidate.list.clone();
         self.count("starts");
         self.note(&format!("candidate {slot} starts: servers {list:?}, {timing:?}"));
+
+        // Connect and start the first lock check. A world that simulates apps reports their health itself.
         for node in 0..nodes {
             self.with_link(slot, node, |link, now| link.keep_open(now, timing.extend_every()));
         }

@@ -51,6 +51,7 @@ impl Scene {
     pub fn with_nodes(seed: u64, nodes: usize) -> Self {
         let mut rng = Rng64::new(seed).fork();
         let ttl = rng.pick(&[2, 8, 8, 30]) * SECOND;
+
         // A third of the worlds leave every timer at its default.
         let mut custom = |values: &[u64]| (!seed.is_multiple_of(3)).then(|| rng.pick(values));
         let (extend, grace) = (custom(&[ttl / 8, ttl / 4, ttl / 3]), custom(&[ttl / 20, ttl / 4]));
@@ -60,6 +61,8 @@ impl Scene {
             [extend, grace, node_timeout].map(|time| time.map(Duration::from_micros));
         config.handover_delay = Duration::from_micros(handover_delay);
         let (extend, node_timeout) = (extend.unwrap_or(ttl / 4), node_timeout.unwrap_or(ttl / 20));
+
+        // The expected timers repeat the defaults, so that the bounds do not depend on the code under test.
         let replicas = rng.pick(&[2, 2, 3]);
         let timers = Timers {
             ttl,
@@ -72,14 +75,18 @@ impl Scene {
             reconnection: extend.max(SECOND.max(ttl / 4)),
             acquisition: 2 * node_timeout + 500 * replicas as u64,
         };
+
         let mut world = contention::world(seed, replicas, nodes, rng.pick(&[250, node_timeout / 20]));
         world.profile.ttls = vec![Duration::from_micros(ttl)];
         world.profile.quarantine = Duration::from_micros(timers.quarantine);
         world.profile.node_timeout = Duration::from_micros(node_timeout);
+
+        // The nodes' clocks differ, but by too little to cost a vote (rule 9).
         let most = i64::try_from(timers.quarantine / 10).unwrap();
         for server in &mut world.servers {
             server.clock = Clock::new(world.date.saturating_add_signed(rng.signed(-most, most)), 0);
         }
+
         world.scripted = Some(Timing::new(&config).unwrap());
         if setting("SEED").and(setting("ROW")).is_some() {
             world.trace = Trace::on();

@@ -343,11 +343,14 @@ impl World {
         // Each process knows the server's clock to within a second.
         let wall = self.wall() + at as u64 * SECOND / 5;
         let slot = &mut self.slots[at];
+
+        // A paused process gets its input when it resumes.
         if self.now < slot.paused_until {
             let until = slot.paused_until;
             self.input(until, at, input);
             return Ok(());
         }
+
         let local_time = slot.clock.read(self.now);
         let now = Moment::from_micros(local_time);
         let (calls, due, ready_until) = match &mut slot.process {
@@ -373,6 +376,7 @@ impl World {
                     Input::Change { previous, stored } => replica.handle_change(now, previous.as_deref(), stored),
                     Input::Request(request) => replica.core.handle_request(now, &request),
                 }
+
                 let turn = replica.turn(now, &mut self.rng);
                 replica.readers.publish(now, replica.belief.as_ref())?;
                 let (belief, when) = (replica.belief.as_ref(), |moment: Moment| slot.clock.when(moment.as_micros()));
@@ -380,20 +384,26 @@ impl World {
                 if was_leading || belief.is_some() {
                     slot.leads_until = belief.map_or(0, |belief| when(belief.deadline));
                 }
+
+                // A new leadership needs a larger token (rule 18).
                 if let Some(token) = turn.elected {
                     let is_overtaken = token < self.token && self.cleared_token == Some(token);
                     ensure(token > self.token || is_overtaken, || format!("token {token} after token {}", self.token))?;
                     (self.token, self.leaderships) = (token.max(self.token), self.leaderships + 1);
                 }
+
                 self.released.extend(turn.released);
                 let ready_until = belief.filter(|it| it.over(now).is_none()).map_or(0, |it| when(it.work_until));
                 (turn.calls, replica.poll_timeout().map(Moment::as_micros), ready_until)
             }
         };
+
+        // An unchanged timer is already scheduled.
         let due = due.map(|due| slot.clock.when(due).max(self.now + 1));
         if let Some(due) = due.filter(|due| std::mem::replace(&mut slot.timer, *due) != *due) {
             self.input(due, at, Input::Timer);
         }
+
         self.set_ready(at, ready_until);
         calls.into_iter().for_each(|(id, call)| self.send(at, id, call));
         Ok(())
