@@ -21,6 +21,7 @@ fn replica(servers: &Servers, who: &str, nodes: &[usize], ttl: &str) -> Replica 
     ReplicaOptions::new(LOCK, who, &urls).args(["--ttl", ttl]).start()
 }
 
+/// Replicas whose node lists differ by one node never lead at once, because their quorums share a node (rule 23).
 #[test]
 #[ignore = "needs redis-server"]
 fn lists_that_change_by_one_node_in_each_roll_make_no_second_leader() {
@@ -50,7 +51,7 @@ fn lists_that_change_by_one_node_in_each_roll_make_no_second_leader() {
     assert_eq!(report.handovers, lists.len() - 1);
 }
 
-/// Not guaranteed: two lists of three nodes with one node in common have two separate quorums.
+/// Not guaranteed: two lists of three nodes with one node in common have two separate quorums (rule 23).
 #[test]
 #[ignore = "needs redis-server"]
 fn lists_that_differ_by_more_make_two_leaders_and_are_reported() {

@@ -49,6 +49,7 @@ fn a_flushed_script_fails_no_extend() {
     });
 }
 
+/// A leadership survives restarts of all nodes, one at a time and with time for a quarantine in between (rule 24).
 #[test]
 #[ignore = "needs redis-server"]
 fn flushed_scripts_and_restarts_lose_no_leadership() {

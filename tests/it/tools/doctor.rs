@@ -469,6 +469,7 @@ fn a_holder_with_another_list_or_ttl_is_reported_and_a_short_quarantine_rejected
     found.assert("warning", "list", &[names[0], names[1], &aliased], what);
 }
 
+/// `doctor --next` accepts a node list only if it adds or removes at most one node (rule 23).
 #[test]
 #[ignore = "needs redis-server"]
 fn a_planned_list_is_safe_if_it_differs_by_one_node() {

@@ -267,6 +267,30 @@ fn the_same_inputs_give_the_same_core() {
     assert_eq!(Harness::new(false).lead().core, Harness::new(false).lead().core);
 }
 
+/// Each attempt has a new owner value, and a reply to an earlier attempt is not a vote (rule 8).
+#[test]
+fn rule_8_an_attempt_has_its_own_owner_value_and_its_own_votes() {
+    let mut harness = Harness::new(false).campaign();
+    let first_owner = harness.claim(1).owner;
+    let first_request = harness.last_claim(1);
+
+    // No node replies, so the first attempt times out, and the next lock check starts another.
+    harness.sleep_until_check();
+    let mut harness = harness.campaign();
+    assert_eq!(harness.rounds(Op::Acquire), 2);
+    assert_ne!(harness.claim(1).owner, first_owner);
+
+    // The late grant has the current token, so that rule 9 alone would let it complete the quorum.
+    harness.responds(0, Verdict::Granted, |_| {});
+    let grant = harness.answer(1, Verdict::Granted);
+    harness.reply_to(1, &first_request, Outcome::Answer(grant), harness.now - ms(2));
+    assert_eq!(harness.state(), State::Campaigning);
+
+    // The same grant counts as a reply to the current attempt.
+    harness.responds(1, Verdict::Granted, |_| {});
+    assert_eq!(harness.state(), State::Leader);
+}
+
 #[test]
 fn rule_9_only_a_valid_grant_from_a_trusted_node_counts() {
     type Change = fn(&mut Harness, &mut Answer);
@@ -305,6 +329,7 @@ fn rule_10_the_deadline_counts_from_the_send_time_and_never_moves_back() {
     }
 }
 
+/// A quorum of votes wins only if at least half of the validity remains, which is 450 ms here (rule 11).
 #[test]
 fn rule_11_a_win_needs_half_of_the_validity() {
     for (sent_ago, outcome) in [(2, AcquireOutcome::Won), (449, AcquireOutcome::Won), (451, AcquireOutcome::Late)] {
@@ -441,6 +466,7 @@ fn rule_14_release_goes_to_every_node_that_may_have_a_grant() {
     }
 }
 
+/// An attempt starts only if the lock check found the lock free on a quorum of nodes that can vote (rule 17).
 #[test]
 fn rule_17_an_attempt_starts_only_if_a_quorum_could_vote() {
     type Respond = fn(&mut Harness, NodeIndex);
@@ -466,6 +492,7 @@ fn rule_17_an_attempt_starts_only_if_a_quorum_could_vote() {
     }
 }
 
+/// A release notification does not replace the lock check before an attempt (rule 17).
 #[test]
 fn rule_17_a_standby_checks_the_lock_after_a_release_before_it_acquires() {
     for standbys in 0..=3 {
