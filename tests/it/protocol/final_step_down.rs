@@ -108,9 +108,9 @@ fn a_late_reply_does_not_leave_a_leader_that_has_run_its_step_down_hook() {
     let nodes = Nodes::start();
     let directory = TempDir::new();
     let file = directory.write("hooks", "");
-    let hook = |word: &str| format!("sh -c 'echo {word} $REDLEADER_TOKEN >> {}'", file.display());
+    let hook = |word: &str| format!(r#"sh -c 'echo {word} $REDLEADER_TOKEN >> "$HOOK_LOG"'"#);
     let hooks = ["--on-elected", &hook("up"), "--on-stepped-down", &hook("down"), "--hook-timeout", "10s"];
-    let leader = nodes.replica().args(hooks).start();
+    let leader = nodes.replica().args(hooks).env("HOOK_LOG", file.to_str().unwrap()).start();
     let is_up = |token| std::fs::read_to_string(&file).unwrap().ends_with(&format!("up {token}\n"));
     nodes.assert_each_late_reply_ends_the_leadership(&leader, "late reply with hooks", is_up);
 }

@@ -68,11 +68,14 @@ fn resign_with_a_duration_keeps_a_standby_from_campaigning_until_it_is_undone() 
 #[ignore = "needs redis-server"]
 fn work_that_resigns_at_its_start_backs_off() {
     let servers = Servers::start(1);
-    let script = format!("{} resign; exec sleep 600", binary().display());
+    let script = r#""$CLI" resign; exec sleep 600"#;
     let hook = format!("sh -c '{script}'");
-    let options =
-        |lock| ReplicaOptions::new(lock, "a", &servers.urls()).args(["--ttl", "3s", "--node-timeout", "400ms"]);
-    let child = options("child").child(["sh", "-c", &script]).start();
+    let options = |lock| {
+        ReplicaOptions::new(lock, "a", &servers.urls())
+            .args(["--ttl", "3s", "--node-timeout", "400ms"])
+            .env("CLI", binary().to_str().unwrap())
+    };
+    let child = options("child").child(["sh", "-c", script]).start();
     let hook = options("hook").args(["--on-elected", &hook, "--hook-timeout", "1m"]).start();
     for replica in [child, hook] {
         let elected = [2, 3, 4, 5].map(|count| replica.wait_elected(count, BEFORE_COOLDOWN).at());
