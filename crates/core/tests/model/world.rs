@@ -190,6 +190,8 @@ impl Case {
         if world.violation.is_some() {
             return;
         }
+
+        // A message can be held in either direction, and arrive at any later step.
         for slot in 0..CANDIDATES {
             if let Some(next) = world.next_written(slot) {
                 steps.push(Step::Send(slot, Delivery::Arrives));
@@ -200,6 +202,8 @@ impl Case {
             }
         }
         steps.extend((0..world.held.len()).map(Step::Arrive));
+
+        // The bounds on faults keep the search finite.
         if world.restarts < self.bounds.restarts {
             steps.extend((0..NODES).map(Step::RestartEmpty));
         }
@@ -208,6 +212,8 @@ impl Case {
                 steps.push(Step::Resign(slot));
             }
         }
+
+        // Time advances only when nothing is left to send, and only to the earliest timer.
         let is_quiet = (0..CANDIDATES).all(|slot| world.next_written(slot).is_none());
         let timers = [0, 1].map(|slot| self.timer(world, slot));
         let next = timers.into_iter().flatten().min();

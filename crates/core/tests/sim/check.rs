@@ -84,6 +84,7 @@ impl World {
         let now = self.clock_now(slot);
         let candidate = &self.candidates[slot];
         let (Some(belief), Some(process)) = (&leadership.belief, &candidate.process) else { return };
+
         let validity = process.validity;
         let mut validities: Vec<(Moment, RunId)> = Vec::new();
         for (node, view) in leadership.nodes.iter().enumerate() {
@@ -95,6 +96,8 @@ impl World {
             };
             validities.push((valid_until, matching_grant.run));
         }
+
+        // Two addresses of one server are one vote, so only its latest validity counts (rule 10).
         validities.sort_unstable_by(|a, b| b.cmp(a));
         let mut runs = Vec::new();
         validities.retain(|(_, run)| {
@@ -102,6 +105,7 @@ impl World {
             runs.push(*run);
             is_new
         });
+
         let quorum = quorum(candidate.list.len());
         if validities.get(quorum - 1).is_none_or(|(until, _)| belief.deadline > *until) {
             self.fail(&format!(
@@ -197,10 +201,13 @@ impl World {
     pub fn check_applied(&mut self, server: usize, message: &Message, outcome: &Outcome) {
         let at = self.node_time(server) / 1000;
         let state = &mut self.servers[server].state;
+
         if let (Operation::Release { owner, ended, .. }, Outcome::Released { .. }) = (&message.what, outcome) {
             if state.owner(at) == Some(owner) {
                 return self.fail(&format!("server {server} holds {owner} right after its release"));
             }
+
+            // Only a node that could store the release is able to reject the owner's late requests (rule 6).
             if state.write_error.is_none() && !state.state.unreadable {
                 let owner = owner.clone();
                 let released = &mut self.servers[server].released;
@@ -209,10 +216,13 @@ impl World {
                 }
                 released.push_back((owner, *ended));
             }
+
             let owed = &mut self.servers[server].owed;
             owed.take_if(|(owed, _)| owed == owner);
             return;
         }
+
+        // Only a grant or a refill can bring a released key back.
         let granted_claim = match (&message.what, outcome) {
             (Operation::Acquire(claim), Outcome::Answer(answer)) if answer.verdict == Verdict::Granted => Some(claim),
             (Operation::Extend(claim), Outcome::Answer(answer)) if answer.verdict == Verdict::Refilled => Some(claim),
@@ -221,6 +231,7 @@ impl World {
         self.check_vote(server, message, outcome);
         let Some(claim) = granted_claim else { return };
         self.check_release_requested(server, message, &claim.owner);
+
         let released = &mut self.servers[server].released;
         // Lock recovery releases the old owner as aborted. Until the restarted process extends, a late extend of the
         // dead holder refills the key, as after any crash. A late acquire then renews that key as another extend would.
@@ -325,13 +336,17 @@ impl World {
     pub fn check_activity_limits(&mut self, slot: usize) {
         let now = self.clock_now(slot);
         let Some(process) = &mut self.candidates[slot].process else { return };
+
+        // The limits apply to windows of one TTL.
         let nodes = process.links.len() as u64;
         let passed = now.since(process.ticks.since);
         if passed >= process.ttl {
-            let (timers, asks) = (process.ticks.timers, process.ticks.asks / nodes);
+            let timers = process.ticks.timers;
+            let asks = process.ticks.asks / nodes;
             process.ticks.timers = 0;
             process.ticks.asks = 0;
             process.ticks.since = now;
+
             // A pause lengthens one window, but adds no activity to it.
             self.note_max("timers in one ttl", timers);
             self.note_max("asks of one node in one ttl", asks);
@@ -339,10 +354,13 @@ impl World {
                 self.fail(&format!("candidate {slot}: {timers} timers, {asks} asks of each node in {passed:?}"));
             }
         }
+
         let ttl = micros(self.profile.longest());
         if self.candidates[slot].stopping_since.is_some_and(|since| self.now > since + 3 * ttl) {
             self.fail(&format!("candidate {slot} was told to stop and does not end"));
         }
+
+        // Each connection has at most one round and one release in flight (rule 16).
         let Some(process) = &self.candidates[slot].process else { return };
         let open = process.links.iter().map(|link| link.awaited().count()).max().unwrap_or_default();
         self.note_max("open asks of one node", open as u64);

@@ -379,8 +379,10 @@ fn invariant(text: &str) -> &'static str {
     }
 }
 
+/// Random histories with faults violate no invariant, such as mutual exclusion and token order (rules 10 and 18).
 #[test]
 fn histories_satisfy_all_invariants() {
+    // A given seed replays one history, as the failure message below suggests.
     if let Some(seed) = numeric_setting("SEED") {
         let mutant = setting("PLANT").map(|name| {
             let found = Mutant::ALL.iter().copied().find(|mutant| format!("{mutant:?}") == name);
@@ -391,6 +393,7 @@ fn histories_satisfy_all_invariants() {
         assert!(failure.is_none(), "{failure:?}");
         return;
     }
+
     let range = Range {
         first: numeric_setting("FIRST").unwrap_or(1),
         seeds: numeric_setting("SEEDS").unwrap_or_else(seeds),
@@ -400,6 +403,8 @@ fn histories_satisfy_all_invariants() {
     let began = started();
     let totals = histories(range, None);
     totals.print(began.elapsed().as_secs_f64());
+
+    // The earliest failure has the shortest trace, and shrinking it removes further faults.
     let earliest = totals.failures.iter().min_by_key(|failure| failure.step).cloned();
     if let Some(failure) = earliest {
         for failure in &totals.failures {
@@ -413,6 +418,8 @@ fn histories_satisfy_all_invariants() {
             "replay with: SEED={seed} FAULTS={faults} LINES=1000 cargo test -p redleader-core --profile sim --test sim histories -- --nocapture"
         );
     }
+
+    // A run without failures proves something only if it has reached the rare cases.
     totals.assert_coverage();
 }
 

@@ -523,6 +523,7 @@ impl World {
         if !self.candidates[slot].is_paused {
             return;
         }
+
         self.note(&format!("candidate {slot} goes on"));
         self.candidates[slot].is_paused = false;
         if matches!(self.mutant, Some(Mutant::MonotonicClock | Mutant::FrozenMachine)) {
@@ -530,12 +531,14 @@ impl World {
         }
         // The time limit for a shutdown restarts now.
         self.candidates[slot].stopping_since = self.candidates[slot].stopping_since.map(|_| self.now);
+
         let deferred = std::mem::take(&mut self.candidates[slot].deferred);
         let is_timer = |event: &Event| matches!(event, Event::Core(..) | Event::Link(..));
         let (asks, rest): (Vec<Event>, Vec<Event>) =
             deferred.into_iter().partition(|event| matches!(event, Event::Asks(..)));
         let (timers, rest): (Vec<Event>, Vec<Event>) = rest.into_iter().partition(is_timer);
         let (first, last) = if self.net.permille(500) { (timers, rest) } else { (rest, timers) };
+
         // The deferred requests and the inbox belong to the interrupted loop iteration, so they come first.
         for event in asks {
             self.dispatch(event);

@@ -90,7 +90,9 @@ impl World {
                 self.server.replace(uid.parse().ok().filter(|_| !self.omits_uid), version.parse().unwrap(), entry)
             }
         };
-        let (mut fate, mut delay) = (Fate::Sent, 0);
+
+        let mut fate = Fate::Sent;
+        let mut delay = 0;
         let version = before.as_ref().map_or(0, |it| it.version);
         if self.faults.webhook.is_some()
             && message.call != Call::Read
@@ -98,11 +100,14 @@ impl World {
         {
             self.unchanged_version = version;
         }
+
+        // Only a write that has changed the Lease is checked, and reaches the watches.
         if let Some(Object { content, .. }) = result.clone().ok().filter(|after| before.as_ref() != Some(after)) {
             let is_invisible = message.slot < self.ours
                 && self.faults.webhook.is_none()
                 && before.as_ref().is_some_and(|it| compared_fields(&it.content) == compared_fields(&content));
             ensure(!is_invisible, || format!("client-go cannot see the write of {content:?}"))?;
+
             // A release that a webhook has undone cannot stop a late acquire, which then blocks the lock for one TTL.
             let is_undone = version == self.unchanged_version;
             // A release leaves a restored holder in place, so a late extend can still renew it.
@@ -111,10 +116,13 @@ impl World {
             let is_excused = self.omits_uid || is_undone || is_restored;
             let again = content.holder.filter(|holder| self.released.contains(holder) && !is_excused);
             ensure(again.is_none(), || format!("the Lease has {again:?} again after its release"))?;
+
             self.notify_watches();
             self.writes += 1;
             (fate, delay) = (self.faults.fate(&mut self.rng), self.faults.reply_delay);
         }
+
+        // The write has taken effect even if its response fails or is lost.
         let response = match result {
             Ok(object) => Response::Found(self.stored(object)),
             Err(Rejection::Missing) => Response::Missing,
