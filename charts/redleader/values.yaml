@@ -181,7 +181,7 @@ wrap:
 lock: ""
 
 lease:
-  # Keep the lock on a Kubernetes Lease instead of on Redis nodes. docs/guides/lease-backend.md compares the backends.
+  # Keep the lock on a Kubernetes Lease instead of on Redis nodes. docs/choosing.md compares the backends.
   # Defaults to false.
   enabled: null
   # The Lease's name, which defaults to the name of the release's objects. To replace client-go's leader election in a
