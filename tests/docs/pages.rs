@@ -39,16 +39,6 @@ const PRINTED_BY_RELEASES: &[&str] = &[
     "docs/reference/permissions.md#redis-acl-permissions",
 ];
 
-/// The paths that earlier releases print. Each only links to a page of the manual, so the index omits it.
-const REDIRECTS: &[&str] = &[
-    "docs/kubernetes-publishing.md",
-    "docs/kubernetes.md",
-    "docs/lease.md",
-    "docs/observability.md",
-    "docs/reference/rights.md",
-    "docs/servers.md",
-];
-
 /// The alerts of all releases, each of which names its runbook.
 const RELEASED_ALERTS: &str = "AppFailing ClockRateSuspicious EvictionPolicyBad ExtendMarginLow Flapping \
                                HeldByAnotherElector LeaderNotReady ListMismatch NoLeader NodeDown NodeQuarantined \
@@ -58,7 +48,7 @@ const RELEASED_ALERTS: &str = "AppFailing ClockRateSuspicious EvictionPolicyBad 
 #[test]
 fn every_page_that_a_release_prints_exists() {
     let runbooks = RELEASED_ALERTS.split(' ').map(|alert| format!("docs/runbooks/Redleader{alert}.md"));
-    let printed = PRINTED_BY_RELEASES.iter().chain(REDIRECTS).map(|link| (*link).to_owned()).chain(runbooks);
+    let printed = PRINTED_BY_RELEASES.iter().map(|link| (*link).to_owned()).chain(runbooks);
     let missing: Vec<String> = printed.filter(|link| !leads_somewhere(Path::new("README.md"), link)).collect();
     assert!(missing.is_empty(), "keep these pages and headings, with their text or a link: {missing:#?}");
 }
@@ -109,10 +99,6 @@ fn every_path_in_backticks_exists() {
 fn every_page_is_linked_from_the_index() {
     let index = std::fs::read_to_string("docs/README.md").unwrap();
     for document in documents() {
-        if REDIRECTS.iter().any(|redirect| document == Path::new(redirect)) {
-            continue;
-        }
-
         let Ok(page) = document.strip_prefix("docs") else { continue };
         let is_linked = index.contains(&format!("]({})", page.display()));
         assert!(is_linked || page.starts_with("runbooks") || page.ends_with("README.md"), "{}", page.display());
