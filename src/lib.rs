@@ -55,7 +55,7 @@
 //!
 //! * The clock *rates* of nodes and replicas differ by less than a factor of 1/(1 − margin). The clock margin is 10 %
 //!   by default.
-//! * No node's wall clock is stepped forward while its vote counts.
+//! * No node's wall clock is stepped forward while its server runs.
 //! * No node's address is served by an older or a second copy of its data, and no running node receives older data.
 //! * Every contender is redleader, and their node lists differ by at most one node.
 //! * Every replica's quarantine covers the TTL of every other replica (rule 22).

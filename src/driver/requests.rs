@@ -56,7 +56,7 @@ impl Taken {
 }
 
 impl Requests {
-    /// Creates a sender without an election, for tests. `room` is the capacity of the queue.
+    /// Creates a sender without an election, for tests. Its queue holds `capacity` requests.
     #[must_use]
     pub fn alone(capacity: usize) -> (Self, Taken) {
         let (sender, requests) = mpsc::channel(capacity);

@@ -254,7 +254,7 @@ impl Draft {
     fn amount(&mut self, kind: Kind) -> Option<u64> {
         let ttl = micros(self.schedule.ttl);
         if kind == Kind::Node(NodeFault::ClockNudged) {
-            // Assumption: no clock is stepped forward while its vote counts. Steps within the margin are permitted. One
+            // Assumption: no clock is stepped forward while its server runs. Steps within the margin are permitted. One
             // validity may span all of a schedule's steps, so they add up to at most half the margin.
             let nudge = self.rng.between(ttl / 100, ttl * 25 / 1000);
             self.nudged += nudge;

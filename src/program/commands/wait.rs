@@ -54,8 +54,8 @@ impl Pods {
         Ok(Self { api: Api::connect(&config.cluster)?, workload, outside_holder: None })
     }
 
-    /// Returns the reason why the holder, if any, is not the awaited leader. `asked` is the time at which the nodes
-    /// were queried.
+    /// Returns the reason why the holder, if any, is not the awaited leader. `queried_at` is the time at which the
+    /// nodes were queried.
     async fn missing(&mut self, nodes: &Observation, queried_at: Moment) -> Option<NotRolledOut> {
         let holder = nodes.holder()?;
         let Some(identity) = holder.owner.identity() else {
