@@ -15,9 +15,6 @@ icon: data:image/svg+xml;base64,PHN2ZyB4bWxucz0iaHR0cDovL3d3dy53My5vcmcvMjAwMC9z
 annotations:
   artifacthub.io/category: skip-prediction
   artifacthub.io/license: Apache-2.0
-  artifacthub.io/images: |
-    - name: node
-      image: valkey/valkey:9.1
 dependencies:
   - name: redleader-lib
     version: 0.13.0

@@ -49,17 +49,6 @@ fn the_schemas_list_exactly_the_values() {
 }
 
 #[test]
-fn the_chart_names_the_images_that_it_runs() {
-    let chart = REDLEADER.read("Chart.yaml");
-    let image = REDLEADER
-        .entries()
-        .into_iter()
-        .find(|entry| entry.path == "nodes.image")
-        .expect("nodes.image is in values.yaml");
-    assert!(chart.lines().any(|line| line.trim() == format!("image: {}", image.default)), "{chart}");
-}
-
-#[test]
 fn the_cluster_tests_run_the_default_version_of_valkey() {
     let setup = std::fs::read_to_string("scripts/e2e/setup").unwrap();
     let version = setup.lines().find_map(|line| line.strip_prefix("valkey=")).expect("the script pins Valkey");
