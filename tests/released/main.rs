@@ -62,22 +62,33 @@ fn assert_generated(file: &Path, text: &str) {
 
 const UPDATE: &str = "run UPDATE=1 cargo test --test released -- --include-ignored --test-threads=1";
 
-#[test]
-fn the_whole_of_each_release_is_compiled() {
+/// The list of modules. It names every recorded release, also one that added nothing to the library.
+const MODULES: &str = "tests/fixtures/written-for-releases.rs";
+
+/// Returns the text of [`MODULES`] for the fixtures that exist.
+fn modules() -> String {
     let mut text = "//! Written by `tests/released/main.rs`.\n".to_owned();
     for release in Released::all() {
-        let entries = std::fs::read_dir(fixtures(release)).unwrap_or_else(|err| panic!("{release:?}: {err}: {UPDATE}"));
-        let modules: BTreeSet<String> =
-            entries.map(|entry| entry.unwrap().path().file_stem().unwrap().to_string_lossy().into_owned()).collect();
-        for (name, _) in libraries(release) {
-            assert!(modules.contains(name), "{} has no fixture for {name}: {UPDATE}", release.name);
+        if !fixtures(release).exists() {
+            text += &format!("\n// {} added nothing.\n", release.name);
+            continue;
         }
+
+        let entries = std::fs::read_dir(fixtures(release)).unwrap();
+        let names: BTreeSet<String> =
+            entries.map(|entry| entry.unwrap().path().file_stem().unwrap().to_string_lossy().into_owned()).collect();
         let module = release.name.replace('.', "_");
         text += &format!("\n#[path = \"written-for-{}\"]\nmod written_for_{module} {{\n", release.name);
-        text.extend(modules.iter().map(|name| format!("    mod {name};\n")));
+        text.extend(names.iter().map(|name| format!("    mod {name};\n")));
         text += "}\n";
     }
-    assert_generated(Path::new("tests/fixtures/written-for-releases.rs"), &text);
+    text
+}
+
+/// Only the test that runs rustdoc updates the list, so this fails for a release that has not been recorded.
+#[test]
+fn the_whole_of_each_release_is_compiled() {
+    assert!(read_to_string(MODULES).unwrap() == modules(), "{MODULES} is out of date: {UPDATE}");
 }
 
 /// Returns the path of each example in a source tree, and its lines without comments. A package in `examples` is left
@@ -140,8 +151,12 @@ fn the_signatures_of_each_release_are_those_that_rustdoc_lists() {
     let mut seen = BTreeSet::new();
     for release in Released::all() {
         for (name, prefixes) in libraries(release) {
-            let text = signatures::of(&listed(release, name), prefixes, &mut seen);
-            assert_generated(&fixtures(release).join(format!("{name}.rs")), &text);
+            let file = fixtures(release).join(format!("{name}.rs"));
+            match signatures::of(&listed(release, name), prefixes, &mut seen) {
+                Some(text) => assert_generated(&file, &text),
+                None => assert!(!file.exists(), "{} adds nothing: delete it", file.display()),
+            }
         }
     }
+    assert_generated(Path::new(MODULES), &modules());
 }

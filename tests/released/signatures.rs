@@ -24,7 +24,8 @@ const LEFT_OUT: [&str; 4] = [
 
 /// Generates uses of the items whose paths begin with a word of `library`, and of all items in their signatures.
 /// Omits the blocks that are already in `seen`, and adds the others to it.
-pub fn of(list: &Value, library: &str, seen: &mut BTreeSet<String>) -> String {
+/// Returns `None` if every item has been seen.
+pub fn of(list: &Value, library: &str, seen: &mut BTreeSet<String>) -> Option<String> {
     let mut paths = Paths::new();
     let name = text(&item(list, &list["root"])["name"]);
     walk(list, &list["root"], name, &mut paths);
@@ -47,7 +48,8 @@ pub fn of(list: &Value, library: &str, seen: &mut BTreeSet<String>) -> String {
     }
     let head = "//! Written by `tests/released/main.rs`.\n\n\
                 #![allow(clippy::all, clippy::wildcard_enum_match_arm, drop_bounds, reason = \"generated\")]\n\n";
-    head.to_owned() + &blocks.into_values().filter(|block| seen.insert(block.clone())).collect::<String>()
+    let added: String = blocks.into_values().filter(|block| seen.insert(block.clone())).collect();
+    (!added.is_empty()).then(|| head.to_owned() + &added)
 }
 
 fn item<'a>(list: &'a Value, id: &Value) -> &'a Value {
