@@ -81,13 +81,16 @@ async fn write(nodes: &str, identity: &str, url: &str, think: f64) -> Result<(),
 
 /// Writes in a loop, with a delay before each write.
 async fn work(url: String, token: u64, think: Duration) {
+    // The default agent would send even a loopback request to the proxy in `http_proxy`.
+    let agent = ureq::Agent::config_builder().proxy(None).build().new_agent();
     loop {
         println!("thinking under token {token}");
         let url = url.clone();
+        let agent = agent.clone();
         // A spawned task outlives the leadership, like a request that is already in flight.
         let write = tokio::spawn(async move {
             pause(think).await;
-            let put = move || ureq::put(&url).header(TOKEN, token.to_string()).send("1");
+            let put = move || agent.put(&url).header(TOKEN, token.to_string()).send("1");
             match tokio::task::spawn_blocking(put).await {
                 Ok(Ok(_)) => println!("written under token {token}"),
                 Ok(Err(ureq::Error::StatusCode(412))) => println!("refused: a later leader than {token} has written"),

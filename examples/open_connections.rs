@@ -47,8 +47,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// Follows the sidecar's event stream. While the stream is disconnected, this replica counts as a standby.
 fn follow(redleader: &str, leading: &watch::Sender<bool>) {
+    // The default agent would send even a loopback request to the proxy in `http_proxy`.
+    let sidecar = ureq::Agent::config_builder().proxy(None).build().new_agent();
     loop {
-        if let Ok(answer) = ureq::get(format!("{redleader}/leader/stream?for=0s")).call() {
+        if let Ok(answer) = sidecar.get(format!("{redleader}/leader/stream?for=0s")).call() {
             for line in BufReader::new(answer.into_body().into_reader()).lines().map_while(Result::ok) {
                 if let Some(report) = line.strip_prefix("data:") {
                     let report: serde_json::Value = serde_json::from_str(report).unwrap_or_default();

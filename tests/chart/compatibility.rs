@@ -1,6 +1,6 @@
 //! Checks that values which worked with an earlier release still work.
 //!
-//! These tests need Helm, which `scripts/e2e/setup` installs, but no cluster: `cargo test --test chart -- --ignored`.
+//! These tests need Helm, but no cluster. `scripts/test charts` installs it and runs them.
 
 use std::path::PathBuf;
 use std::process::Command;

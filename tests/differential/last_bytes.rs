@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread::scope;
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use test_support::{Rng, figure, scale};
 
 use crate::generator::generate_transfer;
@@ -26,9 +25,6 @@ type Differences = BTreeMap<String, Vec<String>>;
 #[test]
 #[ignore = "needs redis-server"]
 fn the_last_bytes_of_slow_transfers_arrive_as_they_do_directly() {
-    // This process has both ends of each connection.
-    let limit = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }).unwrap();
     let mut rng = Rng::seeded("last bytes");
     let rounds = scale().pick(1, 13);
     let ports = [Protocol::Http, Protocol::Tcp].repeat(scale().pick(1, 2));

@@ -55,13 +55,14 @@ fn requests_wait_for_a_restarted_child() {
 #[ignore = "needs Go: make test-all"]
 fn requests_run_between_the_two_hooks() {
     const HOOKS: &[&str] = &[
-        "--on-elected=sh -c 'sleep 0.3; date +elected=%s%6N >&2'",
-        "--on-stepped-down=sh -c 'date +stepped-down=%s%6N >&2'",
+        "--on-elected=sh -c 'sleep 0.3; date +elected=%s%N >&2'",
+        "--on-stepped-down=sh -c 'date +stepped-down=%s%N >&2'",
         "--hook-timeout=1s",
     ];
     let time_of = |pod: &Pod, hook: &str| -> u64 {
         let parse = |line: Line| line.text.strip_prefix(hook)?.parse().ok();
-        eventually(hook, SOON, || pod.sidecar.process().stderr().into_iter().find_map(parse))
+        let nanos: u64 = eventually(hook, SOON, || pod.sidecar.process().stderr().into_iter().find_map(parse));
+        nanos / 1000
     };
     let (_nodes, [a, b]) = Template { ttl: 5000, grace: 2000, args: HOOKS, ..Template::DEFAULT }.pair();
     let mut slow = Post::begin(&a, &a, 300);

@@ -33,7 +33,7 @@
     {{- fail (print
       "app.lifecycle.preStop would replace the hook that keeps the app running during a handover with "
       "proxy.enabled: remove it, or begin its command with a request to /drained, such as: "
-      "wget -qO- $REDLEADER_URL/drained") -}}
+      "http_proxy= wget -qO- $REDLEADER_URL/drained") -}}
   {{- else if eq (toString ((.Values.service).spec).clusterIP) "None" -}}
     {{- fail (print
       "service.spec.clusterIP None cannot be used with proxy.enabled, "

@@ -9,7 +9,7 @@ use std::process::Command;
 pub fn cargo() -> Command {
     let is_watched = |name: &String| {
         let is_from_manifest = name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
-        is_from_manifest || name == "OUT_DIR" || name == "RUSTC_BOOTSTRAP"
+        is_from_manifest || name == "OUT_DIR"
     };
     let names = std::env::vars_os().map(|(name, _)| name.to_string_lossy().into_owned());
 

@@ -23,10 +23,12 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
+use super::built::binary;
 use super::certs::Certificates;
 use super::ports::Port;
 use super::process::{lock, without_forks};
-use super::replica::{ReplicaOptions, binary};
+use super::replica::ReplicaOptions;
+use super::shell::quoted;
 use super::temp::TempDir;
 use super::wait::{be_slow, boot_ms};
 
@@ -316,13 +318,14 @@ pub(crate) fn with_account(directory: &Path, program: &Path) -> PathBuf {
     let unshare = if rustix::process::getuid().is_root() { "unshare" } else { "unshare --map-root-user" };
     let inside = format!(
         "mount -t tmpfs none /var/run && mkdir -p {SECRETS} && ln -s {} {SECRETS}/serviceaccount && exec {} \"$@\"",
-        directory.display(),
-        program.display()
+        quoted(directory),
+        quoted(program)
     );
+    let inside = quoted(inside);
     let path = directory.join(program.file_name().unwrap());
     // A file cannot be executed while a child between fork and exec holds it open for writing.
     without_forks(|| {
-        std::fs::write(&path, format!("#!/bin/sh\nexec {unshare} --mount -- sh -c '{inside}' sh \"$@\"\n")).unwrap();
+        std::fs::write(&path, format!("#!/bin/sh\nexec {unshare} --mount -- sh -c {inside} sh \"$@\"\n")).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     });
     path

@@ -1,37 +1,17 @@
 //! Helpers for tests of the Redsync library: nodes, a minimal executor, and inspection of requests and errors.
 
-use std::process::Command;
-use std::sync::OnceLock;
 use std::task::Poll;
 use std::time::Duration;
 
 use redleader::redsync::{MutexError, Options, Redsync};
 
-use crate::{Monitor, MonitorLine, Server, Servers, boot_ms, eventually, run};
+use crate::{Monitor, MonitorLine, Server, Servers, boot_ms, eventually};
 
 /// A timeout far above every bound that a test asserts.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
 pub fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
-}
-
-/// Returns a command that runs an example. Builds the examples on first use.
-pub fn example(name: &str) -> Command {
-    static BUILT: OnceLock<()> = OnceLock::new();
-    BUILT.get_or_init(|| {
-        // `scripts/test` has built them. Under nextest, every test would otherwise start Cargo.
-        if crate::setting("REDLEADER_BIN").is_some() {
-            return;
-        }
-        let mut cargo = crate::cargo();
-        cargo.current_dir(crate::repository()).args(["build", "--quiet", "--examples"]);
-        let output = run("cargo build --examples", cargo, ms(300_000));
-        assert_eq!(output.code, 0, "{}", output.stderr);
-    });
-    // This test is target/PROFILE/deps/it-HASH.
-    let test = std::env::current_exe().unwrap();
-    Command::new(test.parent().unwrap().parent().unwrap().join("examples").join(name))
 }
 
 /// Starts three servers and connects a `Redsync` to them.

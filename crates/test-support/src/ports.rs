@@ -28,6 +28,8 @@ impl Port {
     /// Claims a free port.
     pub fn claim() -> Self {
         static RNG: Mutex<Option<Rng>> = Mutex::new(None);
+        crate::open_files::raise_limit();
+
         for _ in 0..1000 {
             let draw = {
                 let mut generator = RNG.lock().unwrap_or_else(PoisonError::into_inner);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use super::process::{Process, run};
+use super::server::SERVER_LOCALE;
 use super::temp::TempDir;
 use super::wait::eventually;
 
@@ -38,12 +39,13 @@ impl Postgres {
         }
         let mut initdb = unprivileged(program("initdb"));
         initdb.args(["--username", "postgres", "--auth", "trust", "--no-sync", "--pgdata"]).arg(home.join("data"));
+        initdb.arg("--encoding=UTF8").envs(SERVER_LOCALE);
         let output = run("initdb", initdb, TIMEOUT);
         assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
         std::fs::write(home.join("data/pg_hba.conf"), "local all all trust\nhost all all all trust\n").unwrap();
 
         let mut server = unprivileged(program("postgres"));
-        server.arg(format!("--listen_addresses={address}"));
+        server.arg(format!("--listen_addresses={address}")).envs(SERVER_LOCALE);
         server.args(["-c", "fsync=off", "-k"]).arg(&home).arg("-D").arg(home.join("data"));
         // Clients report their own errors, and the load tests cause thousands.
         server.args(["-c", "log_min_messages=log"]);

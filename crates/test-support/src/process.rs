@@ -33,6 +33,8 @@ pub struct Process {
 impl Process {
     /// Starts `command` and collects its lines.
     pub fn start(name: &str, command: Command) -> Self {
+        crate::open_files::raise_limit();
+
         let mut child = spawn(command).unwrap_or_else(|error| panic!("cannot start {name}: {error}"));
         let stdout = collect(child.stdout.take());
         let stderr = collect(child.stderr.take());

@@ -11,6 +11,7 @@ use redleader::metrics::DEFINITIONS;
 use rustix::process::Signal;
 use serde_json::Value as Json;
 
+use super::built::binary;
 use super::checker::{Term, Track};
 use super::clock::ShiftedClock;
 use super::http::{HttpConnection, Response, get};
@@ -20,13 +21,6 @@ use super::ports::Port;
 use super::process::{Line, Output, Process, lock, run};
 use super::wait::{boot_ms, eventually, wait_until};
 use crate::figures::setting;
-
-/// Returns the path of the redleader binary: `REDLEADER_BIN`, or else the one that Cargo built for the tests.
-pub fn binary() -> PathBuf {
-    // A test's own executable is in `deps`, one level below the binary.
-    let built = std::env::current_exe().ok().and_then(|test| Some(test.ancestors().nth(2)?.join("redleader")));
-    setting("REDLEADER_BIN").map(PathBuf::from).or(built).expect("REDLEADER_BIN is set, or Cargo built the binary")
-}
 
 /// Returns an executable that runs redleader with one mutant of `redleader_core::mutant`. `make test-all` builds the
 /// binary that `REDLEADER_MUTANT_BIN` names, and puts one executable for each mutant in the same directory.

@@ -19,6 +19,9 @@ use super::wait::{boot_micros, eventually};
 /// The timeout for one command of the harness, far above what a loaded host needs.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The locale of the tests' servers. Redis 8 and PostgreSQL exit if `LANG` names one that is not installed.
+pub const SERVER_LOCALE: [(&str, &str); 1] = [("LC_ALL", "C")];
+
 /// The server product and version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flavour {
@@ -271,6 +274,7 @@ impl Server {
 
     fn command(&self) -> Command {
         let mut command = Command::new(self.flavour.program());
+        command.envs(SERVER_LOCALE);
         let port = self.port().to_string();
         let (plain, encrypted) = if self.options.tls.is_some() { ("0", port.as_str()) } else { (port.as_str(), "0") };
         command.args(["--port", plain, "--bind", "127.0.0.1"]);

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::{Replica, ReplicaOptions, TempDir, assert_safe, binary, boot_micros, eventually};
+use crate::built::example_path;
+use crate::{Replica, ReplicaOptions, TempDir, assert_safe, binary, boot_micros, eventually, example, quoted};
 
 /// The silence after which a witness counts as stopped: more than twice the interval between its lines.
 pub const SILENCE: Duration = Duration::from_millis(250);
@@ -57,14 +58,13 @@ impl Witness {
 
     /// Returns the path of the witness binary, and builds it if necessary.
     pub fn program() -> PathBuf {
-        let own = std::env::current_exe().expect("a running test has a path");
-        let built = own.parent().and_then(Path::parent).expect("target/PROFILE/deps").join("examples/witness");
-        if built.exists() { built } else { crate::locker::example("witness").get_program().into() }
+        let built = example_path("witness");
+        if built.exists() { built } else { example("witness").get_program().into() }
     }
 
     /// Returns the command line for a shell.
     pub fn command(&self) -> String {
-        format!("{} {}", Self::program().display(), self.file().display())
+        format!("{} {}", quoted(Self::program()), quoted(self.file()))
     }
 
     /// Returns the command line as separate words.

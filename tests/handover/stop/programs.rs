@@ -63,6 +63,7 @@ fn supervisord(directory: &TempDir, address: &str) -> Vec<String> {
     let config = format!(
         "[supervisord]\nnodaemon=true\nsilent=true\nlogfile={path}/log\npidfile={path}/pid\nchildlogdir={path}\n\
          [program:database]\npriority=1\nstartsecs=0\n\
+         environment=LC_ALL=C\n\
          command=redis-server --port 0 --unixsocket {} --dir {path} --appendonly yes --appenddirname data\n\
          [program:app]\npriority=2\nstartsecs=0\nstdout_logfile=/dev/fd/1\nstdout_logfile_maxbytes=0\n\
          stderr_logfile=/dev/fd/2\nstderr_logfile_maxbytes=0\ncommand={}\n",

@@ -55,7 +55,9 @@ fn the_local_tutorial_works_when_pasted() {
     let shell = "exec 2>&1; set -em; trap 'kill $(jobs -p) 2>/dev/null || true' EXIT";
     let mut command = Command::new("bash");
     command.args(["-c", &format!("PATH={}:$PATH; {shell}\n{script}", directory.path().display())]);
-    command.env("TMPDIR", directory.path()).env("no_proxy", "127.0.0.1");
+    command.env("TMPDIR", directory.path());
+    // A user's proxy cannot reach the replicas, and nothing listens at this one.
+    command.env("http_proxy", "http://127.0.0.1:1").env_remove("no_proxy").env_remove("NO_PROXY");
     let output = run("the tutorial", command, Duration::from_secs(120));
     assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
 

@@ -1,8 +1,8 @@
 //! The behaviour of `examples/open_connections.rs` when a client keeps its connection open across a handover.
 
-use test_support::locker::example;
 use test_support::{
-    HttpConnection, Port, Process, Replica, ReplicaOptions, SOON, Servers, boot_ms, eventually, figure, wait_until,
+    HttpConnection, Port, Process, Replica, ReplicaOptions, SOON, Servers, boot_ms, eventually, example, figure,
+    wait_until,
 };
 
 /// The example app and its replica.

@@ -66,7 +66,8 @@ fn a_cooldown_begins_when_the_validity_has_ended() {
 fn a_validity_in_a_stream_event_also_delays_the_release() {
     let nodes = Servers::start(1);
     let (leader, standby) = with_standby(&nodes, options(&nodes, "leader"));
-    let stream = ureq::get(format!("http://{}/leader/stream", leader.address())).call().unwrap();
+    let agent = ureq::Agent::config_builder().proxy(None).build().new_agent();
+    let stream = agent.get(format!("http://{}/leader/stream", leader.address())).call().unwrap();
     let mut lines = std::io::BufRead::lines(std::io::BufReader::new(stream.into_body().into_reader()));
     let event: Json = serde_json::from_str(lines.next().unwrap().unwrap().trim_start_matches("data:")).unwrap();
     leader.term();

@@ -5,10 +5,9 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
-use test_support::locker::example;
 use test_support::{
-    Flavour, LONG, Port, Postgres, Process, Server, ServerOptions, Servers, assert_safe, boot_ms, eventually, figure,
-    get, wait_until,
+    Flavour, LONG, Port, Postgres, Process, Server, ServerOptions, Servers, assert_safe, boot_ms, eventually, example,
+    figure, get, wait_until,
 };
 
 /// The time between a leader's decision and its write, in seconds. It is long enough to stop the process in between.

@@ -3,8 +3,7 @@
 use std::process::Command;
 
 use crate::contract::documented;
-use test_support::locker::example;
-use test_support::{Flavour, LONG, Process, Server, ServerOptions, Servers, assert_safe, eventually, run};
+use test_support::{Flavour, LONG, Process, Server, ServerOptions, Servers, assert_safe, eventually, example, run};
 
 /// Returns the command that runs the example on these nodes. Asserts that its code matches the page, except for the
 /// addresses.

@@ -4,11 +4,9 @@ use std::thread;
 
 use redleader::redsync::{Loss, MutexError, Options, Redsync, SetupError};
 
-use test_support::locker::{
-    PATIENCE, connected, example, ms, poll_once, pttls, requests, summarise, three_nodes, timed, wait,
-};
+use test_support::locker::{PATIENCE, connected, ms, poll_once, pttls, requests, summarise, three_nodes, timed, wait};
 use test_support::{
-    Data, Direction, Mode, Proxy, Servers, assert_safe, boot_ms, let_time_pass, run, stays_true, wait_until,
+    Data, Direction, Mode, Proxy, Servers, assert_safe, boot_ms, example, let_time_pass, run, stays_true, wait_until,
 };
 
 #[track_caller]

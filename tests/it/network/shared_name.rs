@@ -9,8 +9,8 @@ use rustix::process::Signal;
 use serde_json::Value as Json;
 
 use test_support::{
-    Checker, LONG, Output, Port, Process, Repeated, Replica, ReplicaOptions, TempDir, binary_with_hosts, boot_ms,
-    eventually, figure, redleader_at, run, scale, wait_until,
+    Checker, LONG, Output, Port, Process, Repeated, Replica, ReplicaOptions, SERVER_LOCALE, TempDir, binary_with_hosts,
+    boot_ms, eventually, figure, redleader_at, run, scale, wait_until,
 };
 
 /// These share an equally long prefix with the source address, so the resolver keeps their order.
@@ -78,6 +78,7 @@ fn start_server(at: usize, port: &Port, directory: &TempDir, arguments: &[String
     std::fs::create_dir_all(directory.join(address)).unwrap();
 
     let mut command = Command::new("redis-server");
+    command.envs(SERVER_LOCALE);
     command.args(["--bind", address, "--bind-source-addr", address, "--port", &port.number().to_string()]);
     command.args(["--protected-mode", "no", "--save", "", "--repl-diskless-sync-delay", "0"]).args(arguments);
     command.arg("--dir").arg(directory.join(address));

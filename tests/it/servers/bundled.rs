@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
-use test_support::{Port, Process, SOON, TempDir, wait_until};
+use test_support::{Port, Process, SERVER_LOCALE, SOON, TempDir, wait_until};
 
 const SCRIPT: &str = include_str!("../../../charts/redleader/files/start-redis.sh");
 const PROGRAMS: [&str; 6] = ["redis-server", "redis-cli", "redis-check-aof", "sh", "sleep", "rm"];
@@ -40,7 +40,7 @@ impl Node {
             .replace("sleep 2", "sleep 0.2");
         let mut command = Command::new("/bin/sh");
         command.arg(directory.write("start", &format!("PATH={root}\n{script}"))).env("PASSWORD", "first");
-        command.envs([("server", "redis-server"), ("secret", "nodes"), ("repairs_data", "true")]);
+        command.envs([("server", "redis-server"), ("secret", "nodes"), ("repairs_data", "true")]).envs(SERVER_LOCALE);
 
         let node = Self { process: Process::start("start-redis.sh", command), port, directory };
         node.wait_until_accepted("first");

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use crate::tools::doctor::{Found, fake, name};
 use test_support::{
-    Answer, BRIEF, Certificates, Fake, Flavour, Port, Process, ReplicaOptions, Server, ServerOptions, TempDir, binary,
-    eventually, resp, run, wait_until,
+    Answer, BRIEF, Certificates, Fake, Flavour, Port, Process, ReplicaOptions, SERVER_LOCALE, Server, ServerOptions,
+    TempDir, binary, eventually, resp, run, wait_until,
 };
 
 fn start(flavour: Flavour, args: &[&str]) -> Server {
@@ -18,6 +18,7 @@ fn start(flavour: Flavour, args: &[&str]) -> Server {
 fn a_redis_sentinel_is_recognised() {
     let (directory, port) = (TempDir::new(), Port::claim());
     let mut command = Command::new("redis-server");
+    command.envs(SERVER_LOCALE);
     command.arg(directory.write("sentinel.conf", "")).args(["--sentinel", "--bind", "127.0.0.1"]);
     let _sentinel = Process::start("sentinel", {
         command.args(["--port", &port.number().to_string()]);

@@ -129,6 +129,28 @@ fn without_a_server_program_the_demo_says_how_to_install_one() {
     assert!(!output.stdout.contains("brew"), "redleader runs only on Linux");
 }
 
+/// Returns a search path that begins with `directory`, and installs a script as `redis-server` there.
+fn path_with_server(directory: &TempDir, script: &str) -> String {
+    std::fs::set_permissions(directory.write("redis-server", script), Permissions::from_mode(0o755)).unwrap();
+    format!("{}:{}", directory.path().display(), std::env::var_os("PATH").unwrap().display())
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn the_demo_starts_its_servers_although_the_locale_is_not_installed() {
+    let _ports = DemoPorts::claim();
+    let directory = TempDir::new();
+    // The host may have Redis 7.0, which ignores a missing locale, so the script imitates the check of Redis 8.
+    let script = r#"#!/bin/sh
+        PATH=${PATH#*:}
+        [ "$1" = - ] && [ "${LC_ALL:-$LANG}" = xx_XX.UTF-8 ] || exec redis-server "$@""#;
+    let mut command = demo(&[]);
+    command.env("PATH", path_with_server(&directory, script)).env("LANG", "xx_XX.UTF-8").env_remove("LC_ALL");
+
+    let demo = Process::start("demo", command);
+    wait_until("the replicas start", SOON, || demo.stdout().iter().any(|line| line.text.contains("quarantine: ")));
+}
+
 #[test]
 #[ignore = "needs redis-server"]
 fn the_demo_starts_again_if_a_port_was_taken_but_not_for_ever() {
@@ -140,10 +162,10 @@ fn the_demo_starts_again_if_a_port_was_taken_but_not_for_ever() {
         PATH=${PATH#*:}
         [ "$1" = - ] && $IS_TAKEN || exec redis-server "$@"
         sed "s/^port .*/port $TAKEN_PORT/" | redis-server -"#;
-    std::fs::set_permissions(directory.write("redis-server", script), Permissions::from_mode(0o755)).unwrap();
+    let path = path_with_server(&directory, script);
     let with_taken_port = |condition: &str| {
         let mut command = demo(&[]);
-        command.env("PATH", format!("{}:{}", directory.path().display(), std::env::var_os("PATH").unwrap().display()));
+        command.env("PATH", &path);
         command.env("IS_TAKEN", condition).env("TAKEN_PORT", other[0].port().to_string());
         command
     };

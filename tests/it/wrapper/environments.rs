@@ -9,8 +9,8 @@ use rustix::process::Signal;
 
 use test_support::witness::{children, exists, signal};
 use test_support::{
-    Flavour, LONG, Process, Server, ServerOptions, TempDir, assert_safe, binary, boot_micros, boot_ms, cache,
-    eventually, figure, let_time_pass, run, wait_until,
+    Flavour, LONG, Process, SERVER_LOCALE, Server, ServerOptions, TempDir, assert_safe, binary, boot_micros, boot_ms,
+    cache, eventually, figure, let_time_pass, run, wait_until,
 };
 
 pub const PASSWORD: &str = "S3cr3tT0ken";
@@ -307,6 +307,7 @@ fn the_documented_hardened_unit_runs_its_job_as_root() {
     let logged = || std::fs::read_to_string(&log).unwrap_or_default();
     wait_until("the unit starts", LONG, || log.exists());
     let mut node = host.command("redis-server");
+    node.envs(SERVER_LOCALE);
     node.args(["--bind", "127.0.0.1", "--save", "", "--requirepass", PASSWORD, "--dir"]).arg(job.path());
     let _node = Process::start("node", node);
     wait_until("the job works", LONG, || {

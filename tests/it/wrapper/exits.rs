@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use test_support::witness::{Witness, children, deadline_ms, exists, signal, watchdog};
 use test_support::{
     Mode, Proxy, ReplicaOptions, SOON, Servers, TempDir, assert_safe, binary, boot_ms, eventually, figure,
-    let_time_pass, mutant_binary, scale, wait_until,
+    let_time_pass, mutant_binary, quoted, scale, wait_until,
 };
 
 #[test]
@@ -154,8 +154,8 @@ fn shutdown_keeps_its_bound_when_everything_hangs_as_root() {
     let address = silent.local_addr().unwrap().ip();
     let resolver = directory.write("resolv.conf", &format!("nameserver {address}\noptions timeout:30 attempts:5\n"));
     let names = ["redis://node-4.example:6379", "redis://node-5.example:6379"].map(str::to_owned);
-    let mount = format!("mount --bind {} /etc/resolv.conf && exec {} \"$@\"", resolver.display(), binary().display());
-    let script = format!("#!/bin/sh\nexec unshare --mount sh -c '{mount}' redleader \"$@\"\n");
+    let mount = format!("mount --bind {} /etc/resolv.conf && exec {} \"$@\"", resolver.display(), quoted(binary()));
+    let script = format!("#!/bin/sh\nexec unshare --mount sh -c {} redleader \"$@\"\n", quoted(mount));
     let inside = directory.write("redleader", &script);
     std::fs::set_permissions(&inside, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     let urls = [nodes.urls(), names.to_vec()].concat();

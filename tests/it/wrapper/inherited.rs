@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use crate::monitoring::log_readers::terminal::{CTRL_C, CTRL_Z, Terminal};
 use test_support::witness::{Background, Witness, after_setup, exists, signal};
 use test_support::{
-    BRIEF, Process, ReplicaOptions, Servers, TempDir, binary, eventually, figure, stays_true, wait_until,
+    BRIEF, Process, ReplicaOptions, Servers, TempDir, binary, eventually, figure, quoted, stays_true, wait_until,
 };
 
 const SETTINGS: [&str; 4] = ["--ttl", "1s", "--node-timeout", "100ms"];
@@ -38,7 +38,7 @@ impl Shell {
 
 /// Returns the shell command line of a replica.
 fn command_line(nodes: &Servers, lock: &str, child: &str) -> String {
-    let program = binary().display().to_string();
+    let program = quoted(binary());
     let settings = SETTINGS.join(" ");
     format!("{program} run --lock {lock} --redis {} --listen off {settings} {child}", nodes.urls()[0])
 }

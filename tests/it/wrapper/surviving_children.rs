@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use test_support::witness::{SILENCE, Witness, as_service, children, deadline_ms, exists, signal, watchdog};
 use test_support::{
     HttpConnection, Mode, Port, Process, Proxy, Replica, ReplicaOptions, SOON, Servers, boot_ms, eventually, figure,
-    let_time_pass, run, wait_until,
+    let_time_pass, quoted, run, wait_until,
 };
 
 /// The grace period is long enough for a busy host.
@@ -33,7 +33,7 @@ impl Form {
         match self {
             Self::Child => format!("exec {command}"),
             Self::Shell => format!("{command} & wait"),
-            Self::Daemon => format!("(setsid sh -c '{command} & exit 0' &) ; exec sleep 600"),
+            Self::Daemon => format!("(setsid sh -c {} &) ; exec sleep 600", quoted(format!("{command} & exit 0"))),
         }
     }
 }
@@ -244,10 +244,10 @@ fn no_signal_orphans_the_child() {
 fn a_terminal_that_is_closed_ends_the_child() {
     let nodes = Servers::start(1);
     let witness = Witness::new();
-    let [program, file] = witness.words();
+    let child = witness.command();
     let inside = format!(
-        "{} run --lock terminal --redis {} --listen off --ttl 2s --identity tty -- {program} {file}",
-        test_support::binary().display(),
+        "{} run --lock terminal --redis {} --listen off --ttl 2s --identity tty -- {child}",
+        quoted(test_support::binary()),
         nodes.urls()[0]
     );
     let mut command = Command::new("script");
@@ -278,7 +278,7 @@ fn a_loss_during_the_start_of_the_child_kills_no_other_process() {
         "(while kill -0 $$; do echo alive > {}; sleep 0.05; done) & exec {} run --lock race --redis {} --listen off \
          --control {} --identity race --ttl 4s --log-format json -- sh -c 'sleep 600 & sleep 600'",
         seen.display(),
-        test_support::binary().display(),
+        quoted(test_support::binary()),
         nodes.urls()[0],
         control.address(),
     );
@@ -322,9 +322,9 @@ fn a_loss_during_the_start_of_the_child_kills_no_other_process() {
 fn as_pid_1_the_wrapper_reaps_and_kills_orphans_as_root() {
     let nodes = Servers::start(1);
     let witness = Witness::new();
-    let [program, file] = witness.words();
+    let command = witness.command();
     // 50 orphans that exit at once, and 50 that stay.
-    let script = format!("for i in $(seq 50); do (sleep 0.2 &) ; (setsid sleep 600 &) ; done; {program} {file}");
+    let script = format!("for i in $(seq 50); do (sleep 0.2 &) ; (setsid sleep 600 &) ; done; {command}");
     let mut command = Command::new("unshare");
     command.args(["--pid", "--fork", "--mount-proc", "--kill-child=KILL"]);
     command.arg(test_support::binary()).args(["run", "--lock", "pid1", "--redis", &nodes.urls()[0], "--listen", "off"]);
@@ -375,9 +375,9 @@ fn background_processes_of_an_exited_child_are_killed_and_reported() {
     let nodes = Servers::start(1);
     for form in ["& exit 0", "& true"] {
         let witness = Witness::new();
-        let [program, file] = witness.words();
-        let script = format!("setsid {program} {file} >/dev/null 2>&1 {form}; sleep 0.3; exit 4");
-        let script = if form == "& exit 0" { format!("{program} {file} {form}") } else { script };
+        let command = witness.command();
+        let script = format!("setsid {command} >/dev/null 2>&1 {form}; sleep 0.3; exit 4");
+        let script = if form == "& exit 0" { format!("{command} {form}") } else { script };
         let replica =
             ReplicaOptions::new("orphans", "a", &nodes.urls()).args(SETTINGS).child(["sh", "-c", &script]).start();
         let code = replica.wait_exit(SOON);

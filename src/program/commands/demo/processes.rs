@@ -248,6 +248,8 @@ impl Processes {
         let failed = || DemoError::io(format!("cannot start {name}"));
 
         let mut command = self.command(server.program);
+        // Redis 8 exits if `LANG` names a locale that is not installed, as is common over SSH.
+        command.env("LC_ALL", "C");
         command.arg("-").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().map_err(failed())?;
 

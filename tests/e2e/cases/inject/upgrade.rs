@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, IMAGE};
 use crate::release::Release;
 use crate::witness::Witness;
 use test_support::figures::figure;
-use test_support::{Released, binary};
+use test_support::{Released, binary, quoted};
 
 pub fn on_a_lease(cluster: &Cluster) {
     there_and_back(&Release::new(cluster, "inject-upgrade-lease", &[]), "");
@@ -30,7 +30,7 @@ fn there_and_back(release: &Release<'_>, flags: &str) {
         let program = if image == IMAGE { binary() } else { old.clone() };
         // With a startup probe, 0.6.0 ignores the readiness probe, and fails requests in each of its own handovers.
         let input = "grep -v startupProbe app.yaml";
-        let inject = format!("{input} | {} inject --image {image} {flags} -- /server", program.display());
+        let inject = format!("{input} | {} inject --image {image} {flags} -- /server", quoted(program));
         write_manifests(&shell, revision);
         // The installer copies the release's unoptimised binary to this cluster's tmpfs, which counts as its memory.
         shell.run(&format!("{inject} | sed s/32Mi/64Mi/ | kubectl apply -f -"));

@@ -18,7 +18,7 @@ use crate::lease_fixture::{LeaseFixture, Side};
 use crate::release::LONG;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
-use test_support::{Account, Process, Replica, Scale, binary, run, scale};
+use test_support::{Account, Process, Replica, Scale, binary, quoted, run, scale};
 
 /// A plugin's behaviour, and the time for which a leader has to live with it.
 struct Trial {
@@ -170,7 +170,7 @@ fn revoked_token(laptop: &Laptop) {
 fn stdin(laptop: &Laptop) {
     let user = laptop.plugin("prompting", r#"read -r line || true; echo "$line $KUBERNETES_EXEC_INFO" >input; token"#);
     let file = laptop.write("prompting.kubeconfig", &laptop.kubeconfig(&user));
-    let redleader = |words: &str| format!("{} {words} --lease {}", binary().display(), Account::LEASE);
+    let redleader = |words: &str| format!("{} {words} --lease {}", quoted(binary()), Account::LEASE);
     let sidecar = redleader("run --listen off --control off --ttl 5s");
     let job = format!("{sidecar} -- sh -c 'read -r line; echo child got $line'");
     let shell = |script: &str| {
@@ -227,7 +227,7 @@ pub fn hanging(cluster: &Cluster) {
 
     // On a terminal, the plugin shares redleader's process group. The hangup at the end must not be what kills it.
     let mut terminal = laptop.command("script");
-    let status = format!("{} status --lease {} --connect-timeout 1s", binary().display(), Account::LEASE);
+    let status = format!("{} status --lease {} --connect-timeout 1s", quoted(binary()), Account::LEASE);
     terminal.args(["-qec", &format!("trap '' HUP; {status} </dev/null"), "/dev/null"]).env("KUBECONFIG", &file);
     assert_output(&run("status on a terminal", terminal, BEFORE_PLUGIN_TIMEOUT), 64, &[NAMED]);
 

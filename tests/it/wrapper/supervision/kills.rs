@@ -10,8 +10,8 @@ use super::{SOON, options, standby};
 use crate::wrapper::environments::ControlGroup;
 use test_support::witness::{Background, Witness, children, exists, program_after_setup, signal, watchdog};
 use test_support::{
-    Mode, Proxy, ReplicaOptions, Rng, Servers, assert_safe, binary, figure, let_time_pass, mutant_binary, run, scale,
-    stays_true, wait_until,
+    Mode, Proxy, ReplicaOptions, Rng, Servers, assert_safe, binary, figure, let_time_pass, mutant_binary, quoted,
+    repository, run, scale, stays_true, wait_until,
 };
 
 /// Runs a command as an unprivileged user, who cannot create a cgroup.
@@ -137,8 +137,9 @@ fn jobs_never_overlap_with_file_capabilities_as_root() {
 #[test]
 #[ignore = "needs root: make test-all"]
 fn jobs_never_overlap_under_a_seccomp_filter_without_pidfd_as_root() {
-    let build = concat!("gcc -o filter ", env!("CARGO_MANIFEST_DIR"), "/tests/it/wrapper/supervision/without_pidfd.c");
-    Fixture::new(build).assert_no_overlap("a filter without pidfd", &format!("./filter {AS_NOBODY}"), DAEMON);
+    let source = repository().join("tests/it/wrapper/supervision/without_pidfd.c");
+    let build = format!("gcc -o filter {}", quoted(source));
+    Fixture::new(&build).assert_no_overlap("a filter without pidfd", &format!("./filter {AS_NOBODY}"), DAEMON);
 }
 
 #[test]
