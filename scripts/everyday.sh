@@ -62,9 +62,9 @@ tier_test() {
     jobs=${JOBS:-$(jobs_for_this_host)}
     start_idle core
     # With this set, no test starts Cargo to build the examples.
-    REDLEADER_BIN=${CARGO_TARGET_DIR:-$PWD/target}/debug/redleader part "real Redis nodes" everyday_integration
+    EXAMPLES_BUILT=true part "real Redis nodes" everyday_integration
     finish_idle
 
-    echo "lints, proxy, wrapper, timing, and the slower tests on servers (make test-all); the cluster (make e2e)" \
+    echo "lints, charts, proxy, wrapper, timing, slower tests on servers (make test-all); the cluster (make e2e)" \
         >>"$out/skipped"
 }

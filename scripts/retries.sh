@@ -1,4 +1,4 @@
-# Runs tests, and retries those that a busy host may have failed. scripts/test sources this file.
+# Runs tests, and retries those that a busy host may have failed. scripts/test and scripts/e2e/run source this file.
 # tests/README.md has the rules, and tests/it/retries.rs tests them.
 # shellcheck disable=SC2154  # scripts/test sets jobs, limit and out.
 
@@ -11,9 +11,9 @@ jobs_for_this_host() {
     # Two cores that each compress these lines in the reference time can run MAX_JOBS tests.
     local lines=6000000 reference_ms=2400 cores began elapsed_ms count
     cores=$(nproc)
-    began=$(date +%s%3N)
+    began=$(date +%s%N)
     seq "$cores" | xargs --max-procs=0 -I{} sh -c "seq $lines | gzip >/dev/null"
-    elapsed_ms=$(($(date +%s%3N) - began))
+    elapsed_ms=$((($(date +%s%N) - began) / 1000000))
     count=$((MAX_JOBS * cores * reference_ms / (2 * elapsed_ms)))
     echo $((count < MIN_JOBS ? MIN_JOBS : count > MAX_JOBS ? MAX_JOBS : count))
 }

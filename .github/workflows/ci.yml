@@ -6,7 +6,7 @@ on:
   pull_request:
   # The release waits for these jobs.
   workflow_call:
-  # New advisories appear without a change here.
+  # New advisories and versions of Rust appear without a change here.
   schedule:
     - cron: "17 5 * * 1"
 
@@ -33,17 +33,22 @@ jobs:
         run: rustup default 1.95 && rustup component add clippy rustfmt
       - name: Install Redis and ShellCheck
         run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends redis-server shellcheck
+      # The tests of the charts install Helm with it.
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+        with:
+          init-shell: none
       - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: |
             ~/.cargo/registry
             ~/.cache/redleader/dependencies
           key: quick-rust-1.95-${{ hashFiles('Cargo.lock', '.cargo/config.toml') }}
-      - name: Run the checks and the everyday tests
+      - name: Run the checks, the everyday tests and the tests of the charts
         run: |
           cargo fetch --locked
           .ci/dependencies restore
           make check test
+          scripts/test charts
           .ci/dependencies save
 
   test:
@@ -82,6 +87,23 @@ jobs:
         run: rustup default 1.95
       - name: Check that the simulator detects every mutant
         run: make mutants
+
+  # The README promises its two commands on every later version of Rust.
+  stable:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - name: Install Rust
+        run: rustup update --no-self-update stable && rustup default stable
+      - name: Install Redis
+        run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends redis-server
+      - name: Run the demo and the everyday tests
+        # With CI set, `make test` compiles with clippy, whose new lints do not concern a user.
+        run: env --unset=CI make demo test
 
   advisories:
     runs-on: ubuntu-24.04

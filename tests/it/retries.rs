@@ -132,6 +132,10 @@ fn assert_is_retried(runner: Runner, ttls: [u64; 2], reason: &str, first_try: im
     let is_named = |line: &str| line.starts_with("retried: retries::") && line.contains(reason);
     assert!(outcome.code == 0 && outcome.summary.lines().any(is_named), "{outcome:?}");
     assert_eq!(outcome.tries, ttls, "{outcome:?}");
+
+    // The runner does not see a retry with longer timers.
+    let totals = if ttls[0] == ttls[1] { " 0 passed, 1 passed on a retry, 0 failed" } else { " 1 passed, 0 failed" };
+    assert!(outcome.summary.contains(totals), "{outcome:?}");
 }
 
 /// Starts two real replicas that both lead, because each has a Redis node of its own.
@@ -229,6 +233,7 @@ fn assert_three_tries_with_the_same_inputs(runner: Runner) {
 
     let outcome = run_script(runner, "soak");
     assert!(outcome.code == 1 && outcome.tries == [outcome.tries[0]; 3], "{outcome:?}");
+    assert!(outcome.summary.contains(" 0 passed, 1 failed"), "{outcome:?}");
 }
 
 #[test]
