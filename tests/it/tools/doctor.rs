@@ -320,7 +320,7 @@ fn an_unreadable_token_and_a_newer_state_are_rejected() {
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn a_missing_permission_is_named_and_the_printed_command_grants_it() {
-    const PERMISSIONS: [&str; 9] = ["eval", "get", "set", "del", "pexpire", "pttl", "hmget", "hset", "time"];
+    const PERMISSIONS: [&str; 8] = ["eval", "get", "set", "del", "pexpire", "pttl", "hmget", "hset"];
     for flavour in Flavour::ALL {
         let server = Server::start(flavour, ServerOptions::new());
         let url = [format!("redis://app@{}", server.address())];
@@ -355,6 +355,10 @@ fn a_missing_permission_is_named_and_the_printed_command_grants_it() {
             assert!(finding["problem"] == "noperm" && finding["what"].to_string().contains(permission), "{json}");
             assert!(finding["acl"].as_array().unwrap().contains(&format!("+{permission}").into()), "{finding}");
         }
+        set(&[&permissions[..], &["-time"]].concat());
+        let found = Found::with(&url, &[], &env);
+        found.assert("warning", "time", &[&name(&server)], "user app may not use it");
+        assert_eq!(found.code, 1, "{}", found.text);
         set(&[&permissions[..], &["-info"]].concat());
         Found::with(&url, &[], &env).assert("refused", "noperm", &[&name(&server)], "'info'");
         set(&[&permissions[..], &["-evalsha"]].concat());

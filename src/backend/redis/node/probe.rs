@@ -43,7 +43,9 @@ pub struct LockFacts {
     pub types: [Option<String>; 2],
     /// True if EVALSHA works. Otherwise every script is sent with EVAL.
     pub can_use_evalsha: bool,
-    /// Commands that the ACL denies.
+    /// True if TIME is denied or unknown in scripts.
+    pub lacks_time: bool,
+    /// Commands that a vote needs, and that the ACL denies.
     pub denied: Vec<String>,
     /// Other errors inside scripts, such as a lack of memory, Redis replicas or disk space.
     pub rejections: Vec<Failure>,
@@ -195,7 +197,7 @@ pub async fn rejection(settings: &NodeSettings, scripts: &Scripts) -> Option<Kin
     batch.add_script(&scripts.permission_probe());
     let replies =
         Budget::new(settings.connect_timeout).wait(Kind::Timeout, "EVAL", batch.send(&mut wire)).await.ok()?;
-    let (denied, rejections) = read_permissions(replies.first()?);
+    let Permissions { denied, rejections, .. } = read_permissions(replies.first()?);
     if denied.is_empty() { rejections.first().map(|rejection| rejection.kind) } else { Some(Kind::Noperm) }
 }
 
@@ -260,17 +262,22 @@ async fn query_lock(
     };
 
     let state = read_state(fields);
-    let (mut denied, rejections) = read_permissions(permission_probe);
+    let seen = read_seen(&what, seen);
+    let Permissions { mut denied, rejections, lacks_time } = read_permissions(permission_probe);
+    if lacks_time && seen.as_ref().is_err_and(|failure| failure.kind == Kind::Noperm) {
+        denied.push("time".to_owned());
+    }
     denied.extend(state.as_ref().is_err_and(|failure| failure.kind == Kind::Noperm).then(|| "hmget".to_owned()));
     denied.extend(is_dry_run_denied(may_delete).then(|| "del".to_owned()));
     denied.sort_unstable();
     denied.dedup();
 
     Ok(LockFacts {
-        seen: read_seen(&what, seen),
+        seen,
         state,
         types: [lock_type, state_type].map(read_type),
         can_use_evalsha: !error::is_evalsha_rejected(by_sha),
+        lacks_time,
         denied,
         rejections,
         may_publish: !is_dry_run_denied(may_publish),
@@ -291,14 +298,23 @@ fn read_seen(what: &Operation, reply: &Value) -> Result<Answer, Failure> {
 const EXPECTED_ERRORS: [(&str, &str); 3] =
     [("set", "syntax error"), ("pexpire", "not an integer"), ("hset", "wrong number of arguments")];
 
-/// Parses the reply to the permission probe into denied commands and other errors.
-fn read_permissions(reply: &Value) -> (Vec<String>, Vec<Failure>) {
+/// The result of the permission probe. The fields are those of [`LockFacts`].
+#[derive(Default)]
+struct Permissions {
+    denied: Vec<String>,
+    rejections: Vec<Failure>,
+    lacks_time: bool,
+}
+
+/// Parses the reply to the permission probe.
+fn read_permissions(reply: &Value) -> Permissions {
     if let Value::ServerError(error) = reply {
-        return (Vec::new(), vec![Failure::from_server(error)]);
+        return Permissions { rejections: vec![Failure::from_server(error)], ..Permissions::default() };
     }
 
     let mut denied: Vec<String> = Vec::new();
     let mut rejections: Vec<Failure> = Vec::new();
+    let mut lacks_time = false;
     for line in reply.as_sequence().unwrap_or_default() {
         let Value::BulkString(line) = line else { continue };
         let line = String::from_utf8_lossy(line);
@@ -313,13 +329,16 @@ fn read_permissions(reply: &Value) -> (Vec<String>, Vec<Failure>) {
         }
 
         let is_known = |known: &Failure| known.kind == kind;
-        if kind == Kind::Noperm {
+        if name == "time" {
+            // A vote needs TIME only if INFO does not have the time, and the lock check then fails too.
+            lacks_time = true;
+        } else if kind == Kind::Noperm {
             denied.push(name.to_owned());
         } else if !rejections.iter().any(is_known) {
             rejections.push(Failure::new(kind, format!("{name}: {}", without_line_number(text))));
         }
     }
-    (denied, rejections)
+    Permissions { denied, rejections, lacks_time }
 }
 
 /// Strips the line number that some versions put before a script error.

@@ -31,14 +31,16 @@ if not row.err then
   if is_smaller(known) then known = token end
   if is_released and is_smaller(over) then over = token end
 
-  if last_owner == owner then
-    till = '0'
-    if successor and not clock.err then
-      -- Reserve the lock for the successor, whose owner values start with this prefix.
+  if last_owner == owner and successor then
+    -- Reserve the lock for the successor, whose owner values start with this prefix. Without TIME, the reservation ends
+    -- with the old grant. The lock must not become free, because a dead sidecar's app may still be working (rule 25).
+    redis.pcall('HSET', state, 'owner', successor, 'grant', '')
+    if not clock.err then
       local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
       till = ('%.0f'):format(now + reserved_for)
-      redis.pcall('HSET', state, 'owner', successor, 'grant', '')
     end
+  elseif last_owner == owner then
+    till = '0'
   end
 
   redis.pcall('HSET', state, 'token', known, 'over', over, 'until', till)

@@ -136,6 +136,9 @@ impl NodeCheck<'_> {
         }
 
         self.check_settings(&facts.profile);
+        if lock.lacks_time && lock.seen.is_ok() {
+            self.add(Problem::Time, format!("TIME is unknown, or user {} may not use it", facts.user));
+        }
         if has_scripts && !lock.can_use_evalsha {
             self.add(Problem::Evalsha, "EVALSHA is denied or unknown, so every script is sent whole");
         }

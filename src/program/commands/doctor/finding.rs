@@ -137,6 +137,10 @@ problems! {
     ScriptInfo "script-info" Warning
         "each vote takes four more requests, to check that the server has not changed"
         "none needed; allow INFO in scripts to save the requests";
+    /// TIME is not available, but the scripts get the time from INFO.
+    Time "time" Warning
+        "if the target of a handover is gone, there is no leader for up to one TTL; doctor cannot measure the clock"
+        "allow TIME, with +time in the ACL";
     /// EVALSHA is not available.
     Evalsha "evalsha" Warning
         "safe, but each request carries a whole script"
