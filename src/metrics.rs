@@ -155,8 +155,9 @@ impl Metrics {
         gauges.set(definition::BUILD_INFO, &[env!("CARGO_PKG_VERSION")], 1.0);
         let has_rival = self.inner.has_rival.load(Ordering::Relaxed);
         gauges.set_lock(&self.inner.lock, &self.inner.identity, has_rival, leadership, now);
+        let backend = leadership.backend();
         for node in &leadership.nodes {
-            gauges.set_node(node, now);
+            gauges.set_node(node, backend, now);
         }
 
         gauges.set(definition::LOOP_AGE, NO_LABELS, now.since(last_tick).as_secs_f64());

@@ -69,7 +69,7 @@ definitions! {
     NODE_TIMEOUT "redleader_node_timeout_seconds" ["lock"]
         "Timeout of a request to a Redis node or to the API server."
     NODE_UP "redleader_node_up" ["node"]
-        "1 if the Redis node answered the last request, unless the error same-node or clock voids its vote."
+        "1 if the Redis node answered the last request, unless an error or a lock key without expiry voids its vote."
     NODE_QUARANTINED "redleader_node_quarantined" ["node"]
         "1 if the Redis node is in quarantine: it may have forgotten a grant, so its vote does not count."
     NODE_ERRORS "redleader_node_errors_total" ["node", "kind"]

@@ -5,8 +5,8 @@ use prometheus::{GaugeVec, Registry};
 use super::definition::{self, Definition, gauge};
 use crate::clock::Moment;
 use crate::wall_clock;
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::leadership::{Leadership, NodeView, State};
-use redleader_core::reply::Kind;
 
 /// The `holder` label for a holder that is not redleader. Its owner value may be secret, and changes with every lock.
 const FOREIGN: &str = "foreign";
@@ -75,11 +75,11 @@ impl Gauges {
         self.set(definition::QUARANTINE, lock, leadership.quarantine.as_secs_f64());
     }
 
-    pub(super) fn set_node(&mut self, node: &NodeView, now: Moment) {
+    pub(super) fn set_node(&mut self, node: &NodeView, backend: BackendKind, now: Moment) {
         let name = &[node.name.as_str()];
         let quarantined = node.quarantined_until.is_some_and(|until| now < until);
-        // Such a node answers, but is as useless for a quorum as one that is down.
-        let is_void = matches!(node.error, Some(Kind::SameNode | Kind::Clock));
+        // Such a Redis node answers, but is as useless for a quorum as one that is down.
+        let is_void = backend == BackendKind::Redis && (node.error.is_some() || node.no_expiry);
         self.set(definition::NODE_UP, name, one_if(node.up && !is_void));
         self.set(definition::NODE_QUARANTINED, name, one_if(quarantined));
         self.set(definition::NODE_EVICTS, name, one_if(node.evicts));

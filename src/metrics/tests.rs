@@ -263,6 +263,19 @@ fn node_gauges_reflect_the_node_state() {
 }
 
 #[test]
+fn a_damaged_state_makes_a_redis_node_down_but_not_a_lease() {
+    let now = clock::now();
+    for (name, expected) in [("a:1", 0.0), ("lease team/job", 1.0)] {
+        let mut leadership = standby();
+        leadership.nodes[0].name = name.into();
+        leadership.nodes[0].error = Some(Kind::BadState);
+
+        let shown = samples(&metrics().render(&leadership, now, now));
+        assert_eq!(shown[&format!(r#"redleader_node_up{{node="{name}"}}"#)], expected, "{name}");
+    }
+}
+
+#[test]
 fn every_scraper_sees_a_lag_for_a_minute() {
     let metrics = metrics();
     let lag = |now| samples(&metrics.render(&standby(), now, now))["redleader_event_loop_lag_seconds"];

@@ -26,7 +26,7 @@ impl Core {
 
         let observation = tracker.note(reply, answer, timing.clock_margin());
         let is_new_quarantine = tracker.note_quarantine(reply, answer, was_stepping, timing);
-        tracker.no_expiry &= answer.left.is_none();
+        tracker.no_expiry = answer.left.is_none();
 
         // An overtaken answer or a damaged state proves nothing about a rollback.
         let is_latest = observation != Observation::Older;

@@ -129,7 +129,6 @@ impl Core {
     pub(super) fn read_holder(&mut self, reply: &Reply, answer: &Answer) -> Ballot {
         let Some(owner) = answer.owner.clone() else { return Ballot::Void };
         let Some(left) = answer.left else {
-            self.nodes[reply.node].no_expiry = true;
             self.report_key_fault(reply.node, KeyFault::NoExpiry(owner));
             return Ballot::Unknown;
         };

@@ -132,6 +132,25 @@ fn two_addresses_of_one_redis_server_warn() {
 
 #[test]
 #[ignore = "needs Prometheus: make soak"]
+fn a_redis_node_whose_keys_void_its_vote_warns() {
+    let damages: [&[&str]; 3] = [
+        &["HSET", "{job}:redleader", "v", "2"],
+        &["HSET", "{job}:redleader", "token", "4503599627370496"],
+        &["SET", "job", "without-expiry"],
+    ];
+    for damage in damages {
+        let servers = Servers::start(3);
+        let replicas = on_redis(&servers.urls(), CHART_TIMERS);
+
+        servers[0].cli(damage);
+        wait_until("both notice it", LONG, || replicas.iter().all(|replica| replica.metric("node_up", &[]) < 3.0));
+
+        assert_state_fires(&replicas, "RedleaderNodeDown", 11);
+    }
+}
+
+#[test]
+#[ignore = "needs Prometheus: make soak"]
 fn an_eviction_policy_warns() {
     let options = ServerOptions::new().args(["--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru"]);
     let server = Server::start(Flavour::Redis70, options);
