@@ -1,5 +1,11 @@
 {{- include "redleader.values" . -}}
-{{- $hasReplicas := or (kindIs "invalid" .Values.replicas) (gt (int64 .Values.replicas) 0) -}}
+{{- $hasReplicas := gt (int64 .Values.replicas) 0 -}}
+{{- if kindIs "invalid" .Values.replicas -}}
+  {{- /* An upgrade keeps the autoscaler's count, which can be 0. A new Deployment starts with one replica. */ -}}
+  {{- $running := include "redleader.running" . | fromJson -}}
+  {{- $hasReplicas = gt (dig "wanted" 1 $running | int64) 0 -}}
+{{- end -}}
+
 {{- if and .Values.wait.enabled $hasReplicas }}
   {{- /*
   Allow time for the pod to start: a Job that exceeds its deadline deletes the pod, and with it the error message.

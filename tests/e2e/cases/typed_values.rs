@@ -232,6 +232,23 @@ fn autoscaled(cluster: &Cluster) {
         assert_eq!(replicas_with(value), 3, "{way}");
         cluster.kubectl(&["scale", "-n", NAMESPACE, "--replicas=2", "deployment", name]);
         assert_eq!(replicas_with(value), 2, "{way}");
+
+        // Without replicas, the hook would wait for a leader until its timeout.
+        let has_wait_hook = || {
+            let output = cluster.command("helm").args(["get", "hooks", "-n", NAMESPACE, name]).output();
+            must_succeed("helm get hooks", output.expect("helm runs")).contains("templates/wait.yaml")
+        };
+        assert!(has_wait_hook(), "{way}");
+        cluster.kubectl(&["scale", "-n", NAMESPACE, "--replicas=0", "deployment", name]);
+        assert_eq!(replicas_with(value), 0, "{way}");
+        assert!(!has_wait_hook(), "{way}");
+
+        // A count in the values replaces the autoscaler's, so the hook returns. It would conflict with kubectl's count
+        // in a server-side apply.
+        if way == "--server-side=false" {
+            assert_eq!(replicas_with("replicas=3"), 3);
+            assert!(has_wait_hook());
+        }
     }
     cluster.kubectl(&["delete", "namespace", NAMESPACE, "--wait=false"]);
 }
