@@ -41,7 +41,7 @@ fn the_table_has_the_simulated_times() {
         {
             let setup = Setup { mode, backend, check, ..Setup::USUAL };
             let config = setup.config();
-            for fault in [Fault::AppUnready, Fault::SecondUnready, Fault::SecondCrashes] {
+            for fault in [Fault::AppUnready, Fault::AppCrashes, Fault::SecondUnready, Fault::SecondCrashes] {
                 let mut world = World::new(setup, &config, 0);
                 age(&mut world).unwrap();
                 let seconds = outage(&mut world, fault).as_secs();

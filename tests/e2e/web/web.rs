@@ -10,7 +10,7 @@
 //! for WARM_UP_SECONDS after each election, and for the STOP_SECONDS between SIGTERM and the exit. After `/set/hung`,
 //! only `/set/ready` is answered. START_SECONDS delays the opening of the port.
 //!
-//! As a second container, it uses the address LISTEN. `/set/crashed` then creates the file CRASH_FILE, and makes it
+//! As a second container, it uses the address LISTEN. `/set/crashed` creates the file CRASH_FILE, and makes it
 //! exit now and at each restart.
 
 use std::io::{BufRead, BufReader, Write};

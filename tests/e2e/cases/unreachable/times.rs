@@ -19,6 +19,9 @@ const AT_ONCE: usize = 6;
 
 /// A health check that keeps passing.
 const CHECK: &str = "appReady.check=file:/redleader";
+/// The values that keep the app down once it has crashed. The volume is that of the second container.
+const APP_STAYS_DOWN: &str = "app.env[0].name=CRASH_FILE,app.env[0].value=/state/app-crashed,\
+                              app.volumeMounts[0].name=state,app.volumeMounts[0].mountPath=/state";
 const SECOND_PORT: u16 = 8081;
 
 /// One row of the table.
@@ -44,7 +47,7 @@ impl Cell {
     }
 
     fn is_crash(&self) -> bool {
-        self.fault == "SecondCrashes"
+        self.fault.ends_with("Crashes")
     }
 }
 
@@ -77,7 +80,7 @@ fn second_container() -> String {
 fn measure(cluster: &Cluster, cell: &Cell) {
     let is_on_lease = cell.backend == "Lease";
     let second = second_container();
-    let mut values = vec!["replicas=2,app.readinessProbe.periodSeconds=2", &second];
+    let mut values = vec!["replicas=2,app.readinessProbe.periodSeconds=2", APP_STAYS_DOWN, &second];
     values.push(if cell.mode == "Label" { LABEL } else { READINESS });
     values.extend(is_on_lease.then_some(LEASE));
     values.extend(cell.has_check.then_some(CHECK));
@@ -93,7 +96,7 @@ fn measure(cluster: &Cluster, cell: &Cell) {
         leader.assert_stays(GRACE);
     }
 
-    let port = if cell.fault == "AppUnready" { 8080 } else { SECOND_PORT };
+    let port = if cell.fault.starts_with("App") { 8080 } else { SECOND_PORT };
     let path = if cell.is_crash() { "/set/crashed" } else { "/set/unready" };
     let began = boot_ms();
     let answer = get_within(&format!("{}:{port}", pod::address(&leader.pod)), SLOW_TIMEOUT, path);
