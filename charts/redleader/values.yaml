@@ -363,6 +363,7 @@ pdb:
   enabled: null
 
 # Time for which a resigning leader keeps the lock after it announces its step-down, so that the Service updates first.
+# A terminating leader instead stays alive this long after its release, so that late connections do not hang.
 # Defaults to 1.5 s in mode `label`, 3 s in the other modes, and 0 s with `proxy.enabled` or with `wrap` without a port.
 handoverDelay: ""
 # Time allowed for the app to stop. With `wrap.enabled`, redleader then kills it. With a sidecar, the kubelet kills it

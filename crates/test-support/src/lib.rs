@@ -25,6 +25,7 @@ mod clock;
 pub mod connection;
 mod example_chart;
 pub mod executions;
+pub mod exit_delay;
 mod failed;
 mod fake;
 pub mod fixed_rate;

@@ -80,6 +80,11 @@ impl ReplicaOptions {
         self
     }
 
+    /// Returns the executable that the replica would run.
+    pub(crate) fn program(&self) -> PathBuf {
+        self.binary.clone().unwrap_or_else(binary)
+    }
+
     /// Listens on this port. A restarted sidecar needs its old port to keep its host fingerprint.
     pub fn port(mut self, port: &Arc<Port>) -> Self {
         self.port = Some(Arc::clone(port));
@@ -89,7 +94,7 @@ impl ReplicaOptions {
     /// Runs the replica in this network namespace, and listens on its address there.
     pub fn network(mut self, network: &Network) -> Self {
         self.host = network.theirs();
-        let program = self.binary.take().unwrap_or_else(binary);
+        let program = self.program();
         self.env.extend(network.env(&program));
         self.binary = Some(Network::program());
         self

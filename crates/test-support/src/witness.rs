@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::built::example_path;
-use crate::{Replica, ReplicaOptions, TempDir, assert_safe, binary, boot_micros, eventually, example, quoted};
+use crate::{Replica, ReplicaOptions, TempDir, assert_safe, boot_micros, eventually, example, quoted};
 
 /// The silence after which a witness counts as stopped: more than twice the interval between its lines.
 pub const SILENCE: Duration = Duration::from_millis(250);
@@ -148,7 +148,8 @@ pub fn deadline_ms(replica: &Replica, token: u64) -> Option<u64> {
 
 /// Starts the replica from a shell that runs `setup` first, such as `trap '' HUP`, `exec 2>FILE` or `ulimit -Sn 64`.
 pub fn after_setup(options: ReplicaOptions, setup: &str) -> ReplicaOptions {
-    program_after_setup(options, setup, &binary())
+    let program = options.program();
+    program_after_setup(options, setup, &program)
 }
 
 /// Starts the replica without the terminal of the tests, and without ignored signals.

@@ -132,6 +132,8 @@ pub struct TimingArgs {
     #[arg(env = "REDLEADER_MAX_FAILED_EXTENDS", hide_env_values = true, allow_hyphen_values = true)]
     pub max_failed_extends: String,
     /// Keep the lock this long after announcing a voluntary step-down, so that polling clients notice it first.
+    ///
+    /// A leader that is stopped after `drain` releases the lock without this delay, and then waits this long to exit.
     #[arg(long, value_name = "DURATION", default_value = "0s")]
     #[arg(env = "REDLEADER_HANDOVER_DELAY", hide_env_values = true, allow_hyphen_values = true)]
     pub handover_delay: String,

@@ -89,7 +89,7 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     let app_ports = config.app_ready.as_ref().and_then(|ready| ready.detect.clone()).unwrap_or_default();
     let components =
         Components { work, proxy, app_ports, state, reporting, listeners, endpoints, nodes, auto_handover };
-    let result = runtime.block_on(supervise(components, signals, shutdown.timeout));
+    let result = runtime.block_on(supervise(components, signals, &shutdown));
 
     // Even after a failure, the child must not outlive this process.
     kill_group_at_once();

@@ -24,6 +24,8 @@ pub(crate) struct ShutdownTimes {
     pub(crate) hold: HoldLimits,
     /// The time for which the proxy keeps accepting connections after a drain has begun.
     pub(crate) accept_for: Duration,
+    /// The time for which a drained leader stays alive after its release, so that its pod outlives its routes.
+    pub(crate) exit_delay: Duration,
     /// The maximum duration of an orderly shutdown, from SIGTERM to exit.
     pub(crate) stops_within: Duration,
     /// The time after which the process exits even though the election or the work has not stopped.
@@ -34,7 +36,8 @@ impl ShutdownTimes {
     /// Calculates the limits. `has_programs` is true with CMD or a hook.
     pub(crate) fn new(config: &Config, has_programs: bool) -> Self {
         let timing = &config.target.timing;
-        let rest = shutdown_without_work(config);
+        let exit_delay = timing.handover_delay();
+        let rest = shutdown_without_work(config) + exit_delay;
         let drain = config.proxy.as_ref().map(|proxy| proxy.drain_timeout);
         let whole_drain = drain.map_or(Duration::ZERO, |drain| drain + WORK_LIMIT);
         let stop_plan = has_programs.then(|| stop_plan(config, whole_drain + rest));
@@ -57,7 +60,7 @@ impl ShutdownTimes {
         let stops_within = stop_plan.as_ref().map_or(rest, StopPlan::max_shutdown).max(promised.max(proxy) + rest);
         let release = timing.node_timeout() * 2;
         let timeout = step_down + timing.handover_delay() + timing.ttl() + release + HANG_LIMIT + proxy;
-        Self { stop_plan, step_down, hold, accept_for, stops_within, timeout }
+        Self { stop_plan, step_down, hold, accept_for, exit_delay, stops_within, timeout }
     }
 }
 
@@ -72,7 +75,7 @@ fn stop_plan(config: &Config, rest: Duration) -> StopPlan {
     plan
 }
 
-/// Returns the maximum time from the end of the work to the exit: for the release, the publishers, HTTP and the log.
+/// Returns the maximum time that the release, the publishers, HTTP and the log need after the end of the work.
 fn shutdown_without_work(config: &Config) -> Duration {
     let if_any = |is_any: bool, wait| if is_any { wait } else { Duration::ZERO };
     config.target.timing.node_timeout() * 2

@@ -372,6 +372,7 @@ impl Wrapper {
         let is_recent = |at| clock::now().since(at) <= self.plan.stop_plan.stop_timeout();
         if self.state.stop_requested_at.take().is_some_and(is_recent) {
             // CMD treated a forwarded signal as a stop request, so the wrapper exits too.
+            self.state.has_stopped_on_signal.set(true);
             return OnExit::Exit;
         }
 

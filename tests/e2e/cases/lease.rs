@@ -7,6 +7,7 @@ mod consumer;
 mod controller;
 mod deployed;
 mod doctor;
+mod exit_delay;
 mod faults;
 mod gateway;
 mod kubeconfig;
@@ -93,6 +94,12 @@ pub const CASES: &[Case] = &[
         "lease-tolerance",
         troubled::tolerance,
         "a leader survives the documented API server outage, even if it begins just before an extend",
+    )
+    .in_stage(Stage::Trials),
+    Case::new(
+        "lease-exit-delay",
+        exit_delay::every_stop,
+        "only a drained leader waits between its release and its exit",
     )
     .in_stage(Stage::Trials),
     Case::new("lease-model", model::compare, "the simulator's API server responds like a real one"),

@@ -13,8 +13,11 @@ use super::error::RunError;
 use super::listeners::Listeners;
 use super::reporting::Reporting;
 use crate::backend::redis::node::subscription::callee::ElectionNodes;
-use crate::driver::watch::End;
+use crate::backoff::sleep;
+use crate::clock::millis;
+use crate::driver::watch::{End, Watch};
 use crate::program::app_health::termination::PodTermination;
+use crate::program::config::ShutdownTimes;
 use crate::program::http::Endpoints;
 use crate::program::output::exit::ExitCode;
 use crate::program::proxy::Proxy;
@@ -40,7 +43,7 @@ pub(super) struct Components {
 pub(super) async fn supervise(
     components: Components,
     mut signals: StopSignals,
-    limit: Duration,
+    times: &ShutdownTimes,
 ) -> Result<u8, RunError> {
     let Components { work, proxy, app_ports, state, reporting, listeners, endpoints, nodes, auto_handover } =
         components;
@@ -69,6 +72,9 @@ pub(super) async fn supervise(
 
     restart_on_panic(None);
     info!(reason, "stopping");
+    // This is read first, because the shutdown ends the leadership, and the proxy drains the replica itself.
+    let delays_exit = is_terminating_leader(&watch, &state);
+
     // From here on, only the shutdown decides when the lock is released.
     if let Some(task) = auto_handover {
         task.abort();
@@ -94,7 +100,7 @@ pub(super) async fn supervise(
 
     let mut both = std::pin::pin!(async { tokio::try_join!(election, work) });
     let ended = loop {
-        match tokio::time::timeout(limit, &mut both).await {
+        match tokio::time::timeout(times.timeout, &mut both).await {
             // Keep waiting: an exit would let the lock expire while the work is still running.
             Err(_) if state.survives.get() => {}
             Err(late) => break Err(late),
@@ -104,6 +110,10 @@ pub(super) async fn supervise(
 
     // The lock is already released, so this delays only the exit.
     reporting.finish().await;
+    if delays_exit && ended.is_ok() {
+        outlive_routes(times.exit_delay).await;
+    }
+
     // The endpoints stop last, so that clients can see the end of the leadership.
     let _ = stop.send(true);
     while serving.join_next().await.is_some() {}
@@ -114,6 +124,26 @@ pub(super) async fn supervise(
         Ok((ended, _)) => Err(unexpected_end(ended, backend)),
         Err(_) => Err(RunError::Part("the election or its work did not stop in time")),
     }
+}
+
+/// Returns true if a stop signal has reached a drained replica that held the lock, as in the termination of a leader's
+/// pod. Call this when the shutdown begins.
+fn is_terminating_leader(watch: &Watch, work: &WorkState) -> bool {
+    let (leadership, now) = watch.snapshot();
+    // A wrapper whose work has ended has released the lock by now, so it has recorded whether a signal was the cause.
+    let held_lock = leadership.belief(now).is_some() || work.has_stopped_on_signal.get();
+    leadership.draining && held_lock
+}
+
+/// Keeps the pod's network alive until kube-proxy has stopped routing to it. The kernel then refuses a late connection
+/// at once. Without that network, nothing would answer, and the client would wait for its whole timeout.
+async fn outlive_routes(delay: Duration) {
+    if delay.is_zero() {
+        return;
+    }
+
+    info!(left_ms = millis(delay), reason = "a Service may still route connections to this pod", "delaying the exit");
+    sleep(delay).await;
 }
 
 async fn finish(work: Option<Wrapper>) -> Result<u8, RunError> {
