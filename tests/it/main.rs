@@ -20,6 +20,7 @@ mod retries;
 
 /// The rules of SPECIFICATION.md: scripts, cleanup, and how leaderships begin and end.
 mod protocol {
+    mod exit_delay;
     mod failed_acquires;
     mod final_step_down;
     mod go_redsync;
@@ -67,6 +68,8 @@ mod servers {
     mod sharing;
     mod startup;
     mod stray_keys;
+    mod void_votes;
+    mod without_time;
 }
 
 /// `redleader run -- CMD`: the child runs only while its replica leads.
