@@ -1,6 +1,6 @@
 //! Tests that clients and apps cannot tell the proxy from a direct connection while the leader stays the same, or
 //! changes after the app has finished. They use the real binary, a real Redis node, and real nginx, Node.js, Go and
-//! Python servers.
+//! Python servers. `keep_alive` tests the advice for those servers without the proxy.
 
 #![allow(
     unreachable_pub,
@@ -43,6 +43,7 @@ mod comparison;
 mod early_responses;
 mod endings;
 mod heads;
+mod keep_alive;
 mod last_bytes;
 mod ports;
 mod reverse_proxy;

@@ -15,7 +15,7 @@ use crate::programs::program;
 use crate::scripted;
 
 /// Debian installs its Python packages only for this interpreter, which may not be first in PATH.
-const PYTHON: &str = "/usr/bin/python3";
+pub const PYTHON: &str = "/usr/bin/python3";
 /// The number of log lines that are searched for a request. Requests run one at a time, so the latest is near the end.
 const RECENT_LINES: usize = 10;
 
@@ -54,7 +54,7 @@ impl Server {
     }
 
     /// Starts a program whose last argument is its address.
-    fn echo(mut command: Command, args: &[&str]) -> Self {
+    pub fn echo(mut command: Command, args: &[&str]) -> Self {
         let port = Port::claim();
         command.args(args).arg(port.address());
         command.current_dir(repository().join("tests/programs/apps")).env("PYTHONDONTWRITEBYTECODE", "1");

@@ -234,6 +234,11 @@ pub fn call(address: &str) -> Option<String> {
 /// Like [`call`], but from a source port that no recent call has used. For two minutes, conntrack sends a connection to
 /// the same pod as an unanswered one from that port, whatever the Service's endpoints are by then.
 pub fn call_from_unused_port(address: &str) -> Option<String> {
+    call_from_unused_port_within(address, TIMEOUT)
+}
+
+/// Like [`call_from_unused_port`], but with this timeout.
+pub fn call_from_unused_port_within(address: &str, timeout: Duration) -> Option<String> {
     // The kernel itself assigns only higher ports.
     const PORTS: Range<u16> = 11_000..32_000;
     static CALLS: AtomicUsize = AtomicUsize::new(0);
@@ -243,12 +248,12 @@ pub fn call_from_unused_port(address: &str) -> Option<String> {
     socket.set_reuse_address(true).expect("a socket option");
     if socket.bind(&SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)).into()).is_err() {
         // A server listens there.
-        return call_from_unused_port(address);
+        return call_from_unused_port_within(address, timeout);
     }
 
     let target: SocketAddr = address.parse().expect("an IP address and a port");
-    socket.connect_timeout(&target.into(), TIMEOUT).ok()?;
-    socket.set_read_timeout(Some(TIMEOUT)).expect("a socket option");
+    socket.connect_timeout(&target.into(), timeout).ok()?;
+    socket.set_read_timeout(Some(timeout)).expect("a socket option");
 
     let mut stream = TcpStream::from(socket);
     let mut response = String::new();

@@ -6,6 +6,7 @@ mod chart_safety;
 mod chart_values;
 mod component;
 mod dead_watch;
+mod deletions;
 mod delivery;
 mod dns;
 mod events;
@@ -16,6 +17,7 @@ mod image;
 mod inject;
 mod injector;
 mod install;
+mod kept_connections;
 mod kinds;
 pub mod lease;
 mod monitoring_charts;
@@ -76,6 +78,8 @@ pub fn all() -> Vec<Case> {
         chart_safety::CASES,
         component::CASES,
         kinds::CASES,
+        kept_connections::CASES,
+        deletions::CASES,
         dns::CASES,
         standard_alerts::CASES,
         start_order::CASES,

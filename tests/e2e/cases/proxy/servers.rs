@@ -51,9 +51,7 @@ impl Server {
         let sources = package().join("tests/programs/apps");
         match self {
             Self::Go => {
-                let mut go = Command::new("go");
-                go.args(["build", "-o"]).arg(root.join("server")).arg(sources.join("server.go"));
-                must_succeed("go build", go.env("CGO_ENABLED", "0").output().expect("go is there"));
+                build_go("server.go", &root.join("server"));
                 copy_libraries_of_releases(root);
             }
             Self::NodeJs => {
@@ -62,6 +60,13 @@ impl Server {
             }
         }
     }
+}
+
+/// Builds a static binary from a file in tests/programs/apps.
+pub fn build_go(file: &str, binary: &Path) {
+    let mut go = Command::new("go");
+    go.args(["build", "-o"]).arg(binary).arg(package().join("tests/programs/apps").join(file));
+    must_succeed("go build", go.env("CGO_ENABLED", "0").output().expect("go is there"));
 }
 
 /// Returns the leader's pod if these replicas are all that exist, each is Ready, and only the leader has the label.
