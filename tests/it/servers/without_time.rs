@@ -54,18 +54,19 @@ fn no_other_replica_leads_during_the_promise_of_a_restarted_sidecar() {
     let urls: Vec<String> = links.iter().map(Proxy::url).collect();
     let sidecar = ReplicaOptions::new(&lock, "a", &urls).args(TIMERS).port(&Port::claim().into());
     let first = sidecar.clone().start();
-    let standby = start_standby(ReplicaOptions::new(&lock, "b", &urls).args(TIMERS), &first);
+    first.wait_elected(1, LONG);
     let promised_until = kill_after_promise(&first);
 
-    // The restarted sidecar dies between the move and its attempt, so only the reservation keeps the standby out.
+    // The restarted sidecar dies between the move and its attempt, so only the reservation keeps others out.
     let _replies = Vec::from_iter(links.iter().map(|link| link.hold(Direction::Reply, b"deleted ")));
     let restarted = sidecar.start();
     assert_eq!(restarted.wait_for_message("lock of a dead process", 1, LONG).text("kind"), "moved");
-    let is_moved = |value: &Option<String>| value.as_ref().is_none_or(|owner| !owner.starts_with("a:"));
-    wait_until("the old keys are gone", LONG, || nodes.values(&lock).iter().all(is_moved));
+    wait_until("the old keys are gone", LONG, || nodes.values(&lock).iter().all(Option::is_none));
     restarted.kill9();
 
-    let elected = standby.wait_elected(1, LONG).at();
+    // A standby that had seen the holder would suspect lost data, and wait anyway. A new replica cannot know.
+    let newcomer = ReplicaOptions::new(&lock, "b", &urls).args(TIMERS).start();
+    let elected = newcomer.wait_elected(1, LONG).at();
     assert_safe!(elected >= promised_until, "elected at {elected}, while an app may work until {promised_until}");
 }
 
