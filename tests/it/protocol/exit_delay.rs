@@ -1,7 +1,8 @@
 //! A terminating leader stays alive for the handover delay after its release. `lease-exit-delay` tests it on a Lease.
 
 use test_support::exit_delay::Stop;
-use test_support::{Port, ReplicaOptions, SOON, Servers};
+use test_support::strace::{FOREVER, block_thread, election_thread};
+use test_support::{LONG, Port, ReplicaOptions, SOON, Servers, wait_until};
 
 fn options(nodes: &Servers, identity: &str) -> ReplicaOptions {
     ReplicaOptions::new(&format!("exit-{}", nodes[0].port()), identity, &nodes.urls()).args(["--ttl", "4s"])
@@ -53,4 +54,25 @@ fn the_logged_time_to_stop_includes_the_delay() {
         });
         assert!((with - without - 3.0).abs() < 0.01, "{child:?}: {with} s and {without} s");
     }
+}
+
+#[test]
+#[ignore = "needs root: make test-all"]
+fn a_shutdown_that_times_out_ends_without_the_delay_with_strace_as_root() {
+    let nodes = Servers::start(1);
+    let leader = options(&nodes, "a").args(["--handover-delay=1s", "--stop-timeout=1s"]).start();
+    leader.wait_elected(1, LONG);
+    assert_eq!(leader.command(&["drain"]).code, 0);
+    wait_until("the leader drains", SOON, || leader.leader_json()["state"] == "draining");
+
+    // The election hangs, but its lock is still valid when the signal arrives.
+    let tracer = block_thread(election_thread(leader.pid()), FOREVER);
+    leader.term();
+    leader.wait_for_message("stopping", 1, SOON);
+    assert!(leader.leads());
+
+    leader.wait_for_log("the timeout", LONG, |line| line.json.to_string().contains("did not stop in time"));
+    drop(tracer);
+    assert_ne!(leader.wait_exit(SOON), 0);
+    assert!(leader.logged("delaying the exit").is_empty());
 }
