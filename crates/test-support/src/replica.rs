@@ -179,6 +179,12 @@ pub struct Replica {
     parsed: Mutex<Vec<LogLine>>,
 }
 
+impl AsRef<Self> for Replica {
+    fn as_ref(&self) -> &Self {
+        self
+    }
+}
+
 impl Replica {
     fn start(options: ReplicaOptions) -> Self {
         let port = options.port.unwrap_or_else(|| Port::claim().into());

@@ -1,6 +1,6 @@
 //! `redleader_node_up` of a Redis node that answers, but whose keys cost it its vote under a sitting leader.
 
-use test_support::{Replica, ReplicaOptions, SOON, Servers, wait_until};
+use test_support::{Replica, ReplicaOptions, SOON, Servers, leader_and_standby, wait_until};
 
 const STATE: &str = "{job}:redleader";
 
@@ -15,12 +15,7 @@ impl Election {
         let nodes = Servers::start(3);
         let start = |identity| ReplicaOptions::new("job", identity, &nodes.urls()).args(["--ttl", "3s"]).start();
 
-        let leader = start("a");
-        leader.wait_elected(1, SOON);
-        let standby = start("b");
-        standby.wait_for_holder(&leader, SOON);
-
-        Self { replicas: [leader, standby], nodes }
+        Self { replicas: leader_and_standby(start), nodes }
     }
 
     /// Returns the gauge of each Redis node, first from the leader and then from the standby.
