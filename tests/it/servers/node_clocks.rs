@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use test_support::{
-    Checker, Flavour, Replica, ReplicaOptions, Report, SOON, Server, ServerOptions, ShiftedClock, assert_safe, boot_ms,
-    eventually, figure, let_time_pass, stays_true, wait_until,
+    Checker, Flavour, LONG, Mode, Proxy, Replica, ReplicaOptions, Report, SOON, Server, ServerOptions, ShiftedClock,
+    assert_safe, boot_ms, eventually, figure, let_time_pass, stays_true, wait_until,
 };
 
 const TTL: Duration = Duration::from_secs(2);
@@ -110,6 +110,35 @@ fn a_majority_of_clocks_that_jumps_ahead_ends_leadership_by_its_deadline() {
         assert_safe!(u128::from(millis) <= RENEW.as_millis(), "both led for {millis} ms: {overlap:?}");
     }
     assert_safe!(report.tokens_increase, "{:#?}", report.terms);
+}
+
+/// Not guaranteed: a partitioned leader cannot learn that a jump has expired its keys, so only its deadline ends the
+/// overlap (rule 12). The fencing token still orders the two leaders (rule 18).
+#[test]
+#[ignore = "needs the clock shim: make test-all"]
+fn after_a_jump_a_partitioned_leader_overlaps_its_successor_until_its_deadline() {
+    let clock = ShiftedClock::new(0, 0);
+    let server = Server::start(Flavour::Redis70, ServerOptions::new().clock(&clock));
+    let link = Proxy::start(&server.address());
+    let start = |who, url| ReplicaOptions::new(LOCK, who, &[url]).args(["--ttl=8s", "--renew-every=500ms"]).start();
+    let a = start("a", link.url());
+    let first = a.wait_elected(1, LONG);
+
+    link.set(Mode::Blackhole);
+    let partitioned_at = boot_ms();
+    clock.set(HOUR, 0);
+    wait_until("the key has expired", SOON, || server.cli(&["EXISTS", LOCK]).int() == Some(0));
+
+    // A new replica has not seen the clock before, so it cannot detect the jump.
+    let b = start("b", server.url());
+    let second = b.wait_elected(1, SOON);
+    stays_true("both lead for longer than an extend interval", RENEW * 2, || a.leads() && b.leads());
+    assert_safe!(second.number("token") > first.number("token"));
+
+    let validity = Duration::from_millis(7200);
+    let passed = Duration::from_millis(boot_ms() - partitioned_at);
+    let_time_pass("the validity of the last extend ends", validity.saturating_sub(passed));
+    assert_safe!(!a.leads(), "a leads after its deadline");
 }
 
 #[test]
