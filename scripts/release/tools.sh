@@ -11,12 +11,15 @@ name=redleader-$version
 
 # Build with the minimum supported Rust version, so that each release verifies it.
 rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1.0/p' Cargo.toml)
+auditable=0.7.7
 cyclonedx=0.5.10
 qemu=10.2.2
+syft=1.44.0
 tools=${REDLEADER_CACHE:-$HOME/.cache/redleader}/release
 toolchain=$tools/rust-$rust
 emulator=$tools/qemu-$qemu
-export PATH=$toolchain/bin:$tools/cyclonedx-$cyclonedx/bin:$PATH:/usr/sbin:/sbin
+scanner=$tools/syft-$syft
+export PATH=$toolchain/bin:$tools/auditable-$auditable/bin:$tools/cyclonedx-$cyclonedx/bin:$PATH:/usr/sbin:/sbin
 
 die() {
     printf '%s\n' "$*" >&2
@@ -51,14 +54,24 @@ from_conda() {
     touch "$1/complete"
 }
 
+# cargo_plugin SUBCOMMAND VERSION
+cargo_plugin() {
+    [ -x "$tools/$1-$2/bin/cargo-$1" ] || cargo install --quiet --locked --debug --root "$tools/$1-$2" "cargo-$1@$2"
+}
+
 release_tools() {
     [ "$(uname -m)" = x86_64 ] || die "a release is built on an amd64 host, for both architectures"
     from_debian cc=build-essential buildah=buildah jq=jq update-ca-certificates=ca-certificates \
         aarch64-linux-gnu-gcc=crossbuild-essential-arm64
     # The C compilers and libraries are Debian's.
     from_conda "$toolchain" --no-deps rust-std-x86_64-unknown-linux-gnu="$rust" rust-src="$rust" rust="$rust"
-    [ -x "$tools/cyclonedx-$cyclonedx/bin/cargo-cyclonedx" ] ||
-        cargo install --quiet --locked --debug --root "$tools/cyclonedx-$cyclonedx" "cargo-cyclonedx@$cyclonedx"
+    cargo_plugin auditable "$auditable"
+    cargo_plugin cyclonedx "$cyclonedx"
+}
+
+scan_tools() {
+    from_debian skopeo=skopeo jq=jq
+    from_conda "$scanner" "syft=$syft"
 }
 
 # Debian 12's QEMU does not let a process become a subreaper, which the wrapper needs.
