@@ -2,13 +2,14 @@
 
 use std::panic::{self, AssertUnwindSafe};
 use std::process::ExitCode;
-use std::sync::{Mutex, PoisonError};
-use std::thread;
+use std::thread::{self, ScopedJoinHandle};
+use std::time::Duration;
 
 use redleader::clock;
 
 use crate::cluster::Cluster;
 use test_support::figures::setting;
+use test_support::wait::{let_time_pass, within};
 use test_support::{Scale, scale};
 
 /// An end-to-end test case.
@@ -141,6 +142,12 @@ enum Outcome {
 /// Number of concurrent cases. Each spends most of its time waiting for kubelets.
 const MAX_CONCURRENT: usize = 5;
 
+/// The load above which the soak starts no further case.
+const MAX_LOAD_PER_CORE: f64 = 5.0;
+
+/// The time that a new case needs to show in the load average.
+const LOAD_DELAY: Duration = Duration::from_secs(20);
+
 /// Starts the cluster, runs the selected cases, stops the cluster and prints a summary.
 pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
     let is_named = |case: &Case| words.iter().any(|word| case.name.contains(word));
@@ -159,22 +166,8 @@ pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
         install();
     }
     let cluster = Cluster::up();
-    let mut outcomes = Vec::new();
-    for stage in Stage::ALL {
-        let queue = Mutex::new(selected.iter().filter(|case| case.stage == stage).rev().collect::<Vec<_>>());
-        let results = Mutex::new(Vec::new());
-        thread::scope(|scope| {
-            for _ in 0..stage.concurrency() {
-                scope.spawn(|| {
-                    while let Some(case) = pop(&queue) {
-                        let outcome = run_one(case, &cluster);
-                        results.lock().unwrap_or_else(PoisonError::into_inner).push(outcome);
-                    }
-                });
-            }
-        });
-        outcomes.extend(results.into_inner().unwrap_or_else(PoisonError::into_inner));
-    }
+    let outcomes: Vec<Outcome> =
+        Stage::ALL.into_iter().flat_map(|stage| run_stage(stage, &selected, &cluster)).collect();
     if setting("KEEP").is_none() {
         cluster.down();
     }
@@ -185,8 +178,41 @@ pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn pop<'a>(queue: &Mutex<Vec<&'a Case>>) -> Option<&'a Case> {
-    queue.lock().unwrap_or_else(PoisonError::into_inner).pop()
+/// Runs the cases of one stage, and starts them in their order.
+fn run_stage(stage: Stage, cases: &[Case], cluster: &Cluster) -> Vec<Outcome> {
+    thread::scope(|scope| {
+        let mut started: Vec<ScopedJoinHandle<'_, Outcome>> = Vec::new();
+        for case in cases.iter().filter(|case| case.stage == stage) {
+            while !has_room(stage, &started) {
+                let_time_pass("the polling interval", Duration::from_millis(100));
+            }
+
+            let thread = scope.spawn(|| run_one(case, cluster));
+            if scale() == Scale::Soak {
+                within(LOAD_DELAY, || thread.is_finished().then_some(()));
+            }
+            started.push(thread);
+        }
+
+        started.into_iter().map(|thread| thread.join().expect("run_one catches panics")).collect()
+    })
+}
+
+/// Returns true if another case of this stage may start.
+fn has_room(stage: Stage, started: &[ScopedJoinHandle<'_, Outcome>]) -> bool {
+    let running = started.iter().filter(|thread| !thread.is_finished()).count();
+    // One case of the soak can install ten releases at once. Five such cases would starve two cores, and miss their
+    // time bounds.
+    let is_too_busy = scale() == Scale::Soak && load_per_core() > MAX_LOAD_PER_CORE;
+    running == 0 || (running < stage.concurrency() && !is_too_busy)
+}
+
+/// Returns the host's load average of the last minute, divided by its number of cores.
+fn load_per_core() -> f64 {
+    let averages = std::fs::read_to_string("/proc/loadavg").expect("Linux has /proc/loadavg");
+    let load: f64 = averages.split(' ').next().and_then(|load| load.parse().ok()).expect("a load average");
+    let cores = thread::available_parallelism().expect("the number of cores is known");
+    load / cores.get() as f64
 }
 
 fn run_one(case: &Case, cluster: &Cluster) -> Outcome {
