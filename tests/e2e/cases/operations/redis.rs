@@ -96,7 +96,8 @@ pub fn upgrade(cluster: &Cluster) {
     let cost = json!({"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "1000"}}});
     cluster.patch(&release.pod_path(&release.settle(3)), &cost);
     assert_one_handover(&mut release, "an upgrade that restarts the Redis nodes", |release| {
-        must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE)], &[]));
+        // Not every release changes the Redis pods, so their image gets another name.
+        must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE), &format!("nodes.image={NODE}")], &[]));
         manual::run(release, WAIT_FOR_NODES);
     });
     release.uninstall();
