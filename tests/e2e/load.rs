@@ -41,8 +41,8 @@ pub struct Tally {
     pub requests: usize,
     /// Number of failed requests, by error.
     pub errors: BTreeMap<String, usize>,
-    /// The largest number of outages that one caller saw. An outage is a series of consecutive failed requests.
-    pub outages: usize,
+    /// The outages of the caller that saw the most. An outage is a series of consecutive failed requests.
+    pub outages: Vec<String>,
     /// The time at which the first request failed, in milliseconds of the boot clock.
     pub first_failure: Option<u64>,
     /// Number of repeated executions.
@@ -127,7 +127,7 @@ impl Tally {
         Self {
             requests: requests.len(),
             errors,
-            outages: callers.iter().map(|requests| outages(requests)).max().unwrap_or_default(),
+            outages: callers.iter().map(|requests| outages(requests)).max_by_key(Vec::len).unwrap_or_default(),
             first_failure: failures.map(|request| request.ended).min(),
             duplicated: duplicated(executions).len(),
             overlapping: overlapping.len(),
@@ -155,12 +155,17 @@ impl fmt::Display for Tally {
         let Self { requests, duplicated, overlapping, .. } = self;
         write!(f, "{requests} requests, {} failed, {duplicated} duplicated, {overlapping} overlapping", self.failed())?;
         write!(f, ", pause {:.2} s, slowest {:.2} s", self.pause.as_secs_f64(), self.slowest.as_secs_f64())?;
-        if self.errors.is_empty() { Ok(()) } else { write!(f, ", outages {}, {:?}", self.outages, self.errors) }
+        if self.errors.is_empty() { Ok(()) } else { write!(f, ", outages {}, {:?}", self.outages.len(), self.errors) }
     }
 }
 
-/// Counts the series of consecutive failures in one caller's requests.
-fn outages(requests: &[Call]) -> usize {
+/// Describes each series of consecutive failures in one caller's requests, with times of the boot clock.
+fn outages(requests: &[Call]) -> Vec<String> {
     let series = requests.chunk_by(|first, next| first.error.is_some() == next.error.is_some());
-    series.filter(|series| series[0].error.is_some()).count()
+    let describe = |series: &[Call]| {
+        let error = series[0].error.as_ref()?;
+        let ended = series.last()?.ended;
+        Some(format!("{} from {} to {ended} ms, the first with {error}", series.len(), series[0].sent))
+    };
+    series.filter_map(describe).collect()
 }

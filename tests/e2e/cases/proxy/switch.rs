@@ -94,7 +94,7 @@ fn check_switch(release: &mut Release<'_>, event: &Event) -> Tally {
     // This fails if the Service's target port moves before the old pods have the proxy.
     let is_early = tally.first_failure.is_some_and(|failed| failed < deleted_after);
     assert!(!is_early, "{}: requests failed before the leader's pod was deleted: {tally}", event.0);
-    assert!(tally.outages <= 1, "{}: requests failed in more than one handover: {tally}", event.0);
+    assert!(tally.outages.len() <= 1, "{}: requests failed in more than one outage: {:#?}", event.0, tally.outages);
     tally
 }
 
