@@ -227,9 +227,10 @@ fn lead_through(release: &Release<'_>, proxy: &ApiProxy, (stepped_down, pod): (&
     check_interval(&intervals);
 }
 
-/// The maximum concurrent requests per replica: label, condition, deletion cost, Lease, Event, predecessor, watch and
-/// routine read.
-const MAX_CONCURRENT: usize = 8;
+/// The maximum concurrent requests per replica, which is one for each task in `src/program/kubernetes.rs`: label,
+/// condition, deletion cost, Lease, split brain, Event, predecessor, its stale readiness, watch and routine read. The
+/// check of the permissions ends before the faults begin.
+const MAX_CONCURRENT: usize = 10;
 
 fn check_in_flight(proxy: &ApiProxy, pods: &[Value]) {
     let counts: Vec<RequestCounts> = pods.iter().map(|pod| proxy.request_counts(address(pod))).collect();
@@ -260,13 +261,18 @@ fn check_history(release: &Release<'_>, [first, second, leader]: [&String; 3], v
         let pod = &line["user"]["extra"]["authentication.kubernetes.io/pod-name"][0];
         // Do not count a new leader's writes that clear its predecessors.
         let is_own = line["objectRef"]["resource"] != "pods" || line["objectRef"]["name"] == *pod;
-        if is_write(line) && is_own {
+        // The API server logs 504 for a request that the client has given up, which must then be sent again.
+        let is_answered = line["responseStatus"]["code"] != 504;
+        if is_write(line) && is_own && is_answered {
             *write_counts.entry((pod.as_str().unwrap_or_default().to_owned(), verb_and_resource(line))).or_insert(0) +=
                 1;
         }
     }
     let states = write_counts.iter().filter(|((_, what), _)| what.as_str() != "create events");
-    let max = states.map(|(_, count)| *count).max().expect("at least one write");
+    // The audit log does not tell the label from the deletion cost.
+    let per_state =
+        states.map(|((_, what), &count)| if what == "patch pods" { usize::div_ceil(count, 2) } else { count });
+    let max = per_state.max().expect("at least one write");
     let writes: usize = write_counts.values().sum();
     figure("writes after the outage", &format!("{writes} writes of 3 replicas, each state at most {max} times"));
     assert!(max <= MAX_WRITES, "{write_counts:?}");
