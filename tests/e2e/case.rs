@@ -142,7 +142,7 @@ enum Outcome {
 /// Number of concurrent cases. Each spends most of its time waiting for kubelets.
 const MAX_CONCURRENT: usize = 5;
 
-/// The load above which the soak starts no further case.
+/// The load average per core above which the soak starts no further case.
 const MAX_LOAD_PER_CORE: f64 = 5.0;
 
 /// The time that a new case needs to show in the load average.
@@ -183,7 +183,7 @@ fn run_stage(stage: Stage, cases: &[Case], cluster: &Cluster) -> Vec<Outcome> {
     thread::scope(|scope| {
         let mut started: Vec<ScopedJoinHandle<'_, Outcome>> = Vec::new();
         for case in cases.iter().filter(|case| case.stage == stage) {
-            while !has_room(stage, &started) {
+            while !may_start_case(stage, &started) {
                 let_time_pass("the polling interval", Duration::from_millis(100));
             }
 
@@ -199,10 +199,10 @@ fn run_stage(stage: Stage, cases: &[Case], cluster: &Cluster) -> Vec<Outcome> {
 }
 
 /// Returns true if another case of this stage may start.
-fn has_room(stage: Stage, started: &[ScopedJoinHandle<'_, Outcome>]) -> bool {
+fn may_start_case(stage: Stage, started: &[ScopedJoinHandle<'_, Outcome>]) -> bool {
     let running = started.iter().filter(|thread| !thread.is_finished()).count();
-    // One case of the soak can install ten releases at once. Five such cases would starve two cores, and miss their
-    // time bounds.
+    // One case of the soak can install nine Helm releases at once. Five such cases would overload two cores, and miss
+    // their time bounds.
     let is_too_busy = scale() == Scale::Soak && load_per_core() > MAX_LOAD_PER_CORE;
     running == 0 || (running < stage.concurrency() && !is_too_busy)
 }

@@ -261,7 +261,7 @@ fn check_history(release: &Release<'_>, [first, second, leader]: [&String; 3], v
         let pod = &line["user"]["extra"]["authentication.kubernetes.io/pod-name"][0];
         // Do not count a new leader's writes that clear its predecessors.
         let is_own = line["objectRef"]["resource"] != "pods" || line["objectRef"]["name"] == *pod;
-        // The API server logs 504 for a request that the client has given up, which must then be sent again.
+        // The API server logs 504 for a request that the client has abandoned, which must then be sent again.
         let is_answered = line["responseStatus"]["code"] != 504;
         if is_write(line) && is_own && is_answered {
             *write_counts.entry((pod.as_str().unwrap_or_default().to_owned(), verb_and_resource(line))).or_insert(0) +=
