@@ -8,10 +8,10 @@ use super::handovers::{Backend, DELETE, Event, PORT, PROXY, RESIGN, ROLLBACK, RO
 use super::servers::{Server, steady};
 use crate::cluster::Cluster;
 use crate::load::{CALLERS, INTERVAL, Tally};
-use crate::release::Release;
+use crate::release::{LONG, Release};
 use crate::witness::Witness;
 use test_support::figures::{figure, percentile};
-use test_support::wait::boot_ms;
+use test_support::wait::{boot_ms, wait_until};
 use test_support::{Repeated, Scale, scale};
 
 const ON: Event = ("upgrade that turns the proxy on", |release, _| {
@@ -27,6 +27,8 @@ const BACK_OFF: Event = ("rollback that turns the proxy off", ROLLBACK.1);
 
 /// The period of the readiness probe, by which two handovers without the proxy can differ.
 const PROBE_PERIOD: Duration = Duration::from_secs(1);
+/// The pause between two deletions of conntrack entries. A handover without the proxy takes longer.
+const DELETION_INTERVAL: Duration = Duration::from_millis(250);
 
 pub fn on_and_off(cluster: &Cluster, (backend, value): Backend, server: Server) {
     let mut release = server.release(cluster, &format!("proxy-switch-{backend}"), &[PORT, value]);
@@ -98,20 +100,33 @@ fn check_switch(release: &mut Release<'_>, event: &Event) -> Tally {
     tally
 }
 
+/// Measures an event. A connection that reuses the source port of a stale conntrack entry takes that entry's route, and
+/// so fails outside the handover. This therefore deletes such entries.
 fn measure(release: &mut Release<'_>, event: &Event) -> Tally {
-    delete_unreplied_conntrack_entries(release);
+    // A connection attempt just as the Service loses its last endpoint can leave an entry without NAT for two minutes.
+    let service = release.service();
+    delete_conntrack_entries(&service, "SYN_SENT");
+
+    // Each connection that an exiting app resets leaves an entry that leads to its pod for ten seconds.
+    let deletions = Repeated::start(DELETION_INTERVAL, move |(): &mut ()| delete_conntrack_entries(&service, "CLOSE"));
     let tally = under_load(release, event);
+    deletions.finish();
+
     figure(&format!("{} x {}", release.name, event.0), &tally.to_string());
     tally
 }
 
-/// Keeps one event's failures out of the next. A connection attempt just as the Service loses its last endpoint can
-/// leave a conntrack entry without NAT for two minutes, which fails any connection that reuses its source port.
-fn delete_unreplied_conntrack_entries(release: &Release<'_>) {
-    let service = release.service();
+fn delete_conntrack_entries(service: &str, state: &str) {
     let (address, _) = service.split_once(':').expect("an address and a port");
-    let words = ["-D", "-p", "tcp", "-d", address, "--state", "SYN_SENT"];
-    let output = Command::new("conntrack").args(words).output().expect("conntrack is there");
-    // The exit code is 1 if there was no such entry.
-    assert!(String::from_utf8_lossy(&output.stderr).contains("have been deleted"), "{output:?}");
+    let words = ["-D", "-p", "tcp", "-d", address, "--state", state];
+
+    wait_until("conntrack has deleted the entries", LONG, || {
+        // The exit code is 1 also if there was no such entry.
+        let output = Command::new("conntrack").args(words).output().expect("conntrack is there");
+        let message = String::from_utf8_lossy(&output.stderr);
+        let is_done = message.contains("have been deleted");
+        // The command gives up if an entry expires while it runs.
+        assert!(is_done || message.contains("such conntrack doesn't exist"), "{output:?}");
+        is_done
+    });
 }
