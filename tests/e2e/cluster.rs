@@ -165,6 +165,12 @@ impl Cluster {
         let path = format!("/api/v1/namespaces/{name}?fieldManager=e2e");
         let answer = self.send(ADMIN, "PATCH", &path, "application/apply-patch+yaml", &manifest);
         assert!(matches!(answer, Some((200 | 201, _))), "{name}: {answer:?}");
+
+        // Without controllers, nothing creates the CA, and no pod needs it.
+        if setting("API_ONLY").is_some() {
+            return;
+        }
+
         // Token volumes need the CA ConfigMap, which is created shortly after the namespace.
         eventually("the namespace has its CA", LONG, || {
             self.get(&format!("/api/v1/namespaces/{name}/configmaps/kube-root-ca.crt"))
