@@ -80,8 +80,7 @@ impl<'a> ValuesChecker<'a> {
             let (command, arguments) = (items(&container["command"]), items(&container["args"]));
             let words: Vec<String> = command.iter().skip(1).chain(&arguments).map(text).collect();
             if words.first().is_some_and(|word| word == "run" || word == "wait") {
-                let value = |it: &Value| if it["valueFrom"].is_null() { text(&it["value"]) } else { "a".to_owned() };
-                self.parse(&words, items(&container["env"]).iter().map(|it| (text(&it["name"]), value(it))))?;
+                self.parse(&words, items(&container["env"]).iter().map(|it| (text(&it["name"]), value_in_pod(it))))?;
             }
         }
         Ok(())
@@ -101,13 +100,37 @@ impl<'a> ValuesChecker<'a> {
             };
             environment.insert(name, value);
         }
+
+        // On a Lease, a list of Redis nodes would be a second error. An empty timer would hide errors in the others.
+        let empty_flag = if environment.contains_key("REDLEADER_LEASE") { "--redis-username" } else { "--redis-file" };
         let mut program = Command::new(binary());
-        program.env_clear().envs(environment).args([&words[0], "--redis-file="]).args(&words[1..]);
+        program.env_clear().envs(environment);
+        // The kubeconfig takes the place of a pod's service account.
+        program.env("KUBECONFIG", self.cluster.root().join("admin.kubeconfig"));
+        program.args([&words[0], &format!("{empty_flag}=")]).args(&words[1..]);
         let errors = String::from_utf8_lossy(&program.output().expect("the binary runs").stderr).into_owned();
-        let faults: Vec<&str> = errors.lines().filter(|line| !line.contains("warning")).collect();
-        match faults[..] {
-            [ours] if ours.ends_with("--redis-file: is empty") => Ok(()),
-            _ => Err(format!("the program rejects it: {errors}")),
+
+        let deliberate = format!("{empty_flag}: is empty");
+        let faults = errors.lines().filter(|line| !line.contains("warning"));
+        let (ours, others): (Vec<&str>, Vec<&str>) = faults.partition(|line| line.ends_with(&deliberate));
+        if !others.is_empty() {
+            return Err(format!("the program rejects it: {}", others.join("\n")));
         }
+
+        assert_eq!(ours.len(), 1, "the program must report the deliberate error: {errors}");
+        Ok(())
     }
+}
+
+/// Returns the value of an entry of a container's `env`. One that the kubelet would look up is made up.
+fn value_in_pod(variable: &Value) -> String {
+    let source = &variable["valueFrom"];
+    let value = if source.is_null() {
+        variable["value"].as_str().unwrap_or_default()
+    } else if source["fieldRef"]["fieldPath"] == "status.podIP" {
+        "10.0.0.7"
+    } else {
+        "a"
+    };
+    value.to_owned()
 }

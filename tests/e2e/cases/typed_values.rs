@@ -107,6 +107,21 @@ fn reason(error: &str, names: &[String]) -> Result<&'static str, String> {
     Ok(reasons.iter().find(|(words, _)| text.contains(words)).map_or("rejected: values that conflict", |found| found.1))
 }
 
+/// Accepts the program's error if its only fault is that a changed variable has turned off what another one needs. The
+/// charts check each variable alone: see docs/reference/chart.md.
+fn conflict_at_start(error: String, names: &[String]) -> Result<&'static str, String> {
+    // The names of values have lower-case letters, and those of variables have none.
+    let variables = names.iter().filter(|name| **name == name.to_uppercase());
+    let mut flags = variables.map(|variable| variable.to_lowercase().replace('_', "-"));
+    let is_needed = flags.any(|flag| error.contains(&format!(": needs --{flag},")));
+
+    if is_needed && error.lines().count() == 1 {
+        Ok("rejected at the start: variables that conflict")
+    } else {
+        Err(error)
+    }
+}
+
 fn generated_files(cluster: &Cluster) {
     let mut checker = ValuesChecker::new(cluster, "typed-generated");
     let seeds: Vec<u64> = match setting("SEED") {
@@ -118,7 +133,7 @@ fn generated_files(cluster: &Cluster) {
         let (chart, file, names) = generate(seed);
         let outcome = match checker.render(&chart, &file) {
             Ok(manifest) if manifest.contains("${NAME}") => Ok("have a placeholder for another tool"),
-            Ok(manifest) => checker.works(&manifest).map(|()| "work"),
+            Ok(manifest) => checker.works(&manifest).map(|()| "work").or_else(|error| conflict_at_start(error, &names)),
             Err(error) => reason(&error, &names),
         };
         let outcome = outcome.inspect_err(|err| eprintln!("SEED={seed} {}{file}{err}", chart.display()));
@@ -127,12 +142,28 @@ fn generated_files(cluster: &Cluster) {
     let shares: Vec<String> = outcomes.iter().map(|(outcome, count)| format!("{count} {outcome}")).collect();
     figure("generated values files", &shares.join("; "));
     assert!(!outcomes.contains_key("wrong"), "{shares:?}");
-    // Control: each checker must be able to fail.
-    let manifest = checker.render(&chart(), "").expect("the defaults");
-    for (wrong, check) in [("\"25h\"", "the program rejects"), ("8", "the API server rejects")] {
-        let err = checker.works(&manifest.replace("\"8s\"", wrong)).expect_err(wrong);
-        assert!(err.starts_with(check), "{err}");
+
+    controls(&mut checker);
+}
+
+/// Checks that each check can pass and fail, also with the features that few seeds turn on.
+fn controls(checker: &mut ValuesChecker<'_>) {
+    for feature in [("lease.enabled", "false"), ("lease.enabled", "true"), ("proxy.enabled", "true")] {
+        let file = typed::file(&[APP[0], APP[1], ("ttl", "17s"), feature]);
+        let manifest = checker.render(&chart(), &file).expect("the values are accepted");
+        checker.works(&manifest).unwrap();
+
+        for (wrong, check) in [("\"25h\"", "the program rejects"), ("17", "the API server rejects")] {
+            let error = checker.works(&manifest.replace("\"17s\"", wrong)).expect_err(wrong);
+            assert!(error.starts_with(check), "{error}");
+            conflict_at_start(error, &["TTL".to_owned()]).expect_err("a wrong value is no conflict");
+        }
     }
+
+    let file = typed::file(&[APP[0], APP[1], ("extraEnv", "[{name: REDLEADER_KUBE_LABEL, value: 'off'}]")]);
+    let manifest = checker.render(&chart(), &file).expect("the chart checks each variable alone");
+    let error = checker.works(&manifest).expect_err("the Service's selector needs the label");
+    conflict_at_start(error, &["KUBE_LABEL".to_owned()]).unwrap();
 }
 
 /// A key, its YAML text, and the expected part of the manifest.
