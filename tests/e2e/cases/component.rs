@@ -15,6 +15,7 @@ use crate::released::root_of;
 use crate::witness::Witness;
 use crate::workload::Workload;
 use test_support::Released;
+use test_support::figures::setting;
 use test_support::wait::eventually;
 
 pub const CASES: &[Case] = &[
@@ -83,7 +84,10 @@ const NODES: &str = "redis://redis-a:6379,redis://redis-b:6379,redis://redis-c:6
 
 /// Renders the kustomization from deploy/README.md with these manifests and a release's Redis nodes.
 pub fn kustomized(release: &Release<'_>, mode: &str, manifests: &[Value]) -> String {
-    kustomized_from(package(), release, mode, manifests, |text| text)
+    // The kubectl of the oldest Kubernetes cannot render the component `named`: see deploy/README.md.
+    let is_oldest = setting("KUBERNETES").is_some_and(|version| version == "oldest");
+    let edit = |text| if is_oldest { replaced(text, &[(", redleader/deploy/named", "")]) } else { text };
+    kustomized_from(package(), release, mode, manifests, edit)
 }
 
 /// Like [`kustomized`], but uses the README and component of another source tree, and edits the kustomization.
