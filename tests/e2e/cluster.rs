@@ -166,7 +166,7 @@ impl Cluster {
         let answer = self.send(ADMIN, "PATCH", &path, "application/apply-patch+yaml", &manifest);
         assert!(matches!(answer, Some((200 | 201, _))), "{name}: {answer:?}");
 
-        // Without controllers, nothing creates the CA, and no pod needs it.
+        // Without controllers, nothing creates the CA ConfigMap, and no pod needs it.
         if setting("API_ONLY").is_some() {
             return;
         }

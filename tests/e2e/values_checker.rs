@@ -117,12 +117,12 @@ impl<'a> ValuesChecker<'a> {
             return Err(format!("the program rejects it: {}", others.join("\n")));
         }
 
-        assert_eq!(ours.len(), 1, "the program must report the deliberate error: {errors}");
+        assert_eq!(ours.len(), 1, "the binary must report the deliberate error: {errors}");
         Ok(())
     }
 }
 
-/// Returns the value of an entry of a container's `env`. One that the kubelet would look up is made up.
+/// Returns the value of an entry of a container's `env`. A `valueFrom` gets a placeholder.
 fn value_in_pod(variable: &Value) -> String {
     let source = &variable["valueFrom"];
     let value = if source.is_null() {

@@ -107,16 +107,16 @@ fn reason(error: &str, names: &[String]) -> Result<&'static str, String> {
     Ok(reasons.iter().find(|(words, _)| text.contains(words)).map_or("rejected: values that conflict", |found| found.1))
 }
 
-/// Accepts the program's error if its only fault is that a changed variable has turned off what another one needs. The
-/// charts check each variable alone: see docs/reference/chart.md.
-fn conflict_at_start(error: String, names: &[String]) -> Result<&'static str, String> {
-    // The names of values have lower-case letters, and those of variables have none.
+/// Accepts the binary's error if it only says that a changed environment variable has turned off what another one
+/// needs. The charts validate each environment variable separately: see docs/reference/chart.md.
+fn conflict_at_startup(error: String, names: &[String]) -> Result<&'static str, String> {
+    // The names of values have lower-case letters, and those of environment variables have none.
     let variables = names.iter().filter(|name| **name == name.to_uppercase());
     let mut flags = variables.map(|variable| variable.to_lowercase().replace('_', "-"));
     let is_needed = flags.any(|flag| error.contains(&format!(": needs --{flag},")));
 
     if is_needed && error.lines().count() == 1 {
-        Ok("rejected at the start: variables that conflict")
+        Ok("rejected at startup: environment variables that conflict")
     } else {
         Err(error)
     }
@@ -133,7 +133,9 @@ fn generated_files(cluster: &Cluster) {
         let (chart, file, names) = generate(seed);
         let outcome = match checker.render(&chart, &file) {
             Ok(manifest) if manifest.contains("${NAME}") => Ok("have a placeholder for another tool"),
-            Ok(manifest) => checker.works(&manifest).map(|()| "work").or_else(|error| conflict_at_start(error, &names)),
+            Ok(manifest) => {
+                checker.works(&manifest).map(|()| "work").or_else(|error| conflict_at_startup(error, &names))
+            }
             Err(error) => reason(&error, &names),
         };
         let outcome = outcome.inspect_err(|err| eprintln!("SEED={seed} {}{file}{err}", chart.display()));
@@ -156,14 +158,14 @@ fn controls(checker: &mut ValuesChecker<'_>) {
         for (wrong, check) in [("\"25h\"", "the program rejects"), ("17", "the API server rejects")] {
             let error = checker.works(&manifest.replace("\"17s\"", wrong)).expect_err(wrong);
             assert!(error.starts_with(check), "{error}");
-            conflict_at_start(error, &["TTL".to_owned()]).expect_err("a wrong value is no conflict");
+            conflict_at_startup(error, &["TTL".to_owned()]).expect_err("a wrong value is no conflict");
         }
     }
 
     let file = typed::file(&[APP[0], APP[1], ("extraEnv", "[{name: REDLEADER_KUBE_LABEL, value: 'off'}]")]);
-    let manifest = checker.render(&chart(), &file).expect("the chart checks each variable alone");
+    let manifest = checker.render(&chart(), &file).expect("the chart validates each environment variable separately");
     let error = checker.works(&manifest).expect_err("the Service's selector needs the label");
-    conflict_at_start(error, &["KUBE_LABEL".to_owned()]).unwrap();
+    conflict_at_startup(error, &["KUBE_LABEL".to_owned()]).unwrap();
 }
 
 /// A key, its YAML text, and the expected part of the manifest.
