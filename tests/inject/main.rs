@@ -2,6 +2,7 @@
 
 #![allow(unreachable_pub, clippy::unwrap_used, reason = "a test may panic, and nothing here is anyone's API")]
 
+mod advice;
 mod app;
 mod backend;
 mod budgets;

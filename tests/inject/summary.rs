@@ -1,6 +1,6 @@
 //! The order and the length of the summary.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::app::{App, MANIFESTS, command, feed};
 
@@ -94,4 +94,47 @@ fn it_reserves_the_peer_port_for_the_replicas_whether_or_not_it_sees_a_policy() 
         assert_eq!(output.summary.matches("peer port").count(), 1, "{}", output.summary);
     }
     App::new().without("Service").inject(&[]).does_not_say("peer port");
+}
+
+const LOST_PROTECTION: &str = "causes an outage until you roll back";
+
+fn with_strategy(strategy: Value) -> App {
+    with_default_strategy().patch("Deployment", json!({"spec": {"strategy": strategy}}))
+}
+
+fn with_default_strategy() -> App {
+    App::new().patch("Deployment", json!({"spec": {"strategy": null}}))
+}
+
+#[test]
+fn it_warns_if_a_rolling_update_kept_the_old_pod_while_the_new_one_crashed() {
+    let startup_only = json!({"readinessProbe": null, "startupProbe": {"tcpSocket": {"port": 8080}}});
+    for app in [
+        with_default_strategy(),
+        with_default_strategy().with_container(startup_only),
+        with_default_strategy().without("Service"),
+        with_default_strategy().patch("Deployment", json!({"spec": {"replicas": 0}})),
+        with_strategy(json!({"type": "RollingUpdate"})),
+        with_strategy(json!({"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}})),
+        with_strategy(json!({"rollingUpdate": {"maxSurge": "1%", "maxUnavailable": "99%"}})),
+    ] {
+        app.inject(&[]).warns(&["no longer keeps the old pod", LOST_PROTECTION]);
+    }
+    with_default_strategy().inject(&["--kind=statefulset"]).warns(&[LOST_PROTECTION]);
+}
+
+#[test]
+fn it_does_not_warn_if_a_crashing_version_already_caused_an_outage() {
+    for app in [
+        with_strategy(json!({"type": "Recreate"})),
+        with_strategy(json!({"rollingUpdate": {"maxUnavailable": 1}})),
+        with_strategy(json!({"rollingUpdate": {"maxUnavailable": "100%"}})),
+        // If both fields round to 0, Kubernetes lets one pod be unavailable.
+        with_strategy(json!({"rollingUpdate": {"maxSurge": 0}})),
+        with_strategy(json!({"rollingUpdate": {"maxSurge": "0%", "maxUnavailable": "50%"}})),
+        with_default_strategy().with_container(json!({"readinessProbe": null})),
+        App::new().stateful(json!({"updateStrategy": {"type": "RollingUpdate"}})),
+    ] {
+        app.inject(&[]).does_not_say(LOST_PROTECTION);
+    }
 }

@@ -32,7 +32,7 @@ pub(super) fn grant(workload: &Workload<'_>, config: &Config, pod: &mut Value, r
     let mut objects = Vec::new();
     let mut account = original;
     if original == "default" {
-        objects.push(replace_default_account(workload, declared.as_ref(), pod, report));
+        objects.push(replace_default_account(workload, config, declared.as_ref(), pod, report));
         account = &workload.new_name;
     }
 
@@ -58,14 +58,21 @@ fn rule(group: &str, resource: &str, verbs: &[&str]) -> Value {
     json!({"apiGroups": [group], "resources": [resource], "verbs": verbs})
 }
 
-fn rules(config: &Config) -> Vec<Value> {
-    let on_lease = |name: &str, verbs: &[&str]| {
-        let mut named = rule("coordination.k8s.io", "leases", verbs);
-        named["resourceNames"] = json!([name]);
-        // RBAC cannot limit `create` to a name.
-        [rule("coordination.k8s.io", "leases", &["create"]), named]
-    };
+fn on_lease(name: &str, verbs: &[&str]) -> [Value; 2] {
+    let mut named = rule("coordination.k8s.io", "leases", verbs);
+    named["resourceNames"] = json!([name]);
+    // RBAC cannot limit `create` to a name.
+    [rule("coordination.k8s.io", "leases", &["create"]), named]
+}
 
+fn rules(config: &Config) -> Vec<Value> {
+    let mut rules = publisher_rules(config);
+    rules.extend(config.target.lease.iter().flat_map(|lease| on_lease(&lease.name, &["get", "watch", "update"])));
+    rules
+}
+
+/// Returns the rules that the `REDLEADER_KUBE_` settings need.
+fn publisher_rules(config: &Config) -> Vec<Value> {
     let mut rules = Vec::new();
     if let Some(publish) = &config.kubernetes {
         let reads_pod = publish.label || publish.condition || publish.service_selector.is_some();
@@ -85,8 +92,6 @@ fn rules(config: &Config) -> Vec<Value> {
         }
         rules.extend(publish.events.then(|| rule("events.k8s.io", "events", &["create"])));
     }
-
-    rules.extend(config.target.lease.iter().flat_map(|lease| on_lease(&lease.name, &["get", "watch", "update"])));
     rules
 }
 
@@ -111,10 +116,12 @@ fn warn_of_own_election(workload: &Workload<'_>, lease: &str, report: &mut Repor
 /// Returns a service account for the new pod, because every pod without one would get the permissions of `default`.
 fn replace_default_account(
     workload: &Workload<'_>,
+    config: &Config,
     declared: Option<&ServiceAccount>,
     pod: &mut Value,
     report: &mut Report,
 ) -> Value {
+    let alternative = how_to_keep_default_account(config);
     let is_default = |subject: &Subject| {
         subject.kind == "ServiceAccount" && subject.name == "default" && workload.may_be_in(&subject.namespace)
     };
@@ -123,14 +130,14 @@ fn replace_default_account(
         if binding.is_some_and(|binding| items(&binding.subjects).iter().any(is_default)) {
             let problem = "subjects has the service account default, which the new pods do not use";
             let remedy = "give the workload a service account of its own, and name that in subjects";
-            report.reject(object, format!("{problem}: {remedy}"));
+            report.reject(object, format!("{problem}: {remedy}; {alternative}"));
         }
     }
 
     let name = &workload.new_name;
     report.warn(format!(
         "the pods use the service account {name}, so the cloud identity, the pull secrets and RBAC permissions of \
-         default no longer apply: if the app needs them, give it a service account of its own"
+         default no longer apply: if the app needs them, give it a service account of its own; {alternative}"
     ));
     remove(pod, "serviceAccount");
     pod["serviceAccountName"] = name.as_str().into();
@@ -143,6 +150,18 @@ fn replace_default_account(
         account["imagePullSecrets"] = json!(secrets);
     }
     account
+}
+
+/// Returns the advice for a chart that cannot name another service account. A pod that needs no Role keeps `default`.
+fn how_to_keep_default_account(config: &Config) -> String {
+    let mut steps = Vec::new();
+    if !publisher_rules(config).is_empty() {
+        steps.push("remove the REDLEADER_KUBE_ settings");
+    }
+    if config.target.lease.is_some() {
+        steps.push("stop any replicas first, and use Redis nodes with --redis-secret NAME --env REDLEADER_REDIS=URLS");
+    }
+    format!("to keep default instead, {}", steps.join(", "))
 }
 
 /// Mounts a token in the app's container, unless it has one. `is_automounted` is `None` if that depends on a service

@@ -1,9 +1,11 @@
 //! The added Deployment or StatefulSet.
 
-use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
+use k8s_openapi::api::apps::v1::{Deployment, DeploymentStrategy, StatefulSet};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Value, json};
 
 use super::object::{annotation, annotations, text};
+use super::original::Spec;
 use super::report::Report;
 use super::workload::Workload;
 use super::wrapper::VOLUME;
@@ -53,6 +55,7 @@ pub(super) fn controller(
     };
     copy_annotations(workload, &mut controller["metadata"], report);
     check_update_strategy(workload, report);
+    check_rolling_update(workload, report);
 
     let mut selector = workload.spec.selector().clone();
     selector.match_labels.get_or_insert_default().extend(workload.added_labels.clone());
@@ -82,6 +85,42 @@ fn check_update_strategy(workload: &Workload<'_>, report: &mut Report) {
     };
     report
         .warn(format!("the updateStrategy's {setting} is dropped, so each change of the pod restarts the app at once"));
+}
+
+/// Warns if the original's rollout has kept the old pod working while the new one crashed. A StatefulSet never did,
+/// because it deletes its pod first.
+fn check_rolling_update(workload: &Workload<'_>, report: &mut Report) {
+    let Spec::Deployment(spec) = &workload.spec else { return };
+    let app = workload.app();
+    // Without either probe, a container is Ready as soon as it runs.
+    let has_probe = app.readiness_probe.is_some() || app.startup_probe.is_some();
+    if has_probe && spec.strategy.as_ref().is_none_or(keeps_old_pod) {
+        report.warn(
+            "a rollout no longer keeps the old pod until the new app is ready, because standbys do not run the app: a \
+             version that crashes at startup causes an outage until you roll back",
+        );
+    }
+}
+
+/// Returns true if a Deployment with one replica deletes its pod only after the new one is Ready.
+fn keeps_old_pod(strategy: &DeploymentStrategy) -> bool {
+    if text(&strategy.type_) == "Recreate" {
+        return false;
+    }
+    let Some(rolling) = &strategy.rolling_update else { return true };
+
+    // Both fields default to 25%. Kubernetes rounds maxSurge up, and maxUnavailable down.
+    let surge = rolling.max_surge.as_ref().map_or(Some(25), percent_of_one_pod);
+    let unavailable = rolling.max_unavailable.as_ref().map_or(Some(25), percent_of_one_pod);
+    surge.is_some_and(|it| it > 0) && unavailable.is_some_and(|it| it < 100)
+}
+
+/// Converts a number of pods or a percentage. Returns `None` for other text, such as a placeholder.
+fn percent_of_one_pod(amount: &IntOrString) -> Option<i32> {
+    match amount {
+        IntOrString::Int(pods) => Some(pods.saturating_mul(100)),
+        IntOrString::String(percent) => percent.strip_suffix('%')?.parse().ok(),
+    }
 }
 
 fn deployment(workload: &Workload<'_>) -> Value {

@@ -26,7 +26,7 @@ pub(super) fn check(workload: &Workload<'_>, volumes: &[Volume<'_>], allowed: &[
     let described: Vec<String> = workload.other_containers().map(|container| describe(container, volumes)).collect();
     report.warn_of_danger(format!(
         "standbys also run the {}, while the leader's app runs: move work that must happen once, such as a migration \
-         or a schedule, into the app's command",
+         or a schedule, into the app's command, or into a workload of its own if it needs another image",
         named("container", &described)
     ));
     for container in workload.other_containers() {
@@ -56,7 +56,10 @@ fn reject_if_harmful(workload: &Workload<'_>, container: &Container, volumes: &[
     if !reasons.is_empty() {
         let name = &container.name;
         let problem = format!("the container {name} runs on standbys too, but {}", reasons.join(", and "));
-        let remedy = format!("change or remove it, or add --allow-on-standbys {name} if all of that is harmless there");
+        let remedy = format!(
+            "change or remove it, move it into a workload of its own, or add --allow-on-standbys {name} if all of that \
+             is harmless on standbys"
+        );
         report.reject(workload.object, format!("{problem}: {remedy}"));
     }
 }

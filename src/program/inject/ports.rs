@@ -99,7 +99,10 @@ impl<'a> Ports<'a> {
         }
 
         if proxied.is_empty() {
-            report.note("no Service in the input leads to the pods, so they get the wrapper without the proxy");
+            report.note(
+                "no Service in the input leads to the pods, so they get the wrapper without the proxy, and standbys \
+                 are Ready although they do not run the app: if a Service selects the pods, add it to the input",
+            );
         }
         Some(Self { exposures, proxied, listen, peer })
     }
