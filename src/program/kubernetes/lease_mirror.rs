@@ -8,11 +8,12 @@ use std::time::Duration;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta, OwnerReference};
+use kube::core::PartialObjectMeta;
 use kube::core::params::Patch;
 use serde_json::{Value, json};
 use tracing::warn;
 
-use super::pod::{Pod, TOKEN};
+use super::pod::{Pod, TOKEN, controller_of};
 use super::publisher::{Publish, PublisherContext};
 use super::snapshot::{Lead, Snapshot};
 use crate::api_server::client::Objects;
@@ -224,9 +225,8 @@ async fn workload(context: &PublisherContext) -> Result<Option<OwnerReference>, 
     if !permission::is_granted(api, namespace, &Permission::GET_REPLICASETS).await? {
         return Ok(None);
     }
-    // Only the metadata is needed, so the `Pod` type can deserialize it.
-    let set = api.objects::<ReplicaSet>(Some(namespace)).find::<Pod>(&owner.name).await?;
-    Ok(Some(reference(set.as_ref().and_then(Pod::controller).unwrap_or(owner))))
+    let set = api.objects::<ReplicaSet>(Some(namespace)).find::<PartialObjectMeta<ReplicaSet>>(&owner.name).await?;
+    Ok(Some(reference(set.as_ref().and_then(|set| controller_of(&set.metadata)).unwrap_or(owner))))
 }
 
 /// Returns an owner reference without `controller` and `blockOwnerDeletion`.

@@ -24,6 +24,11 @@ pub(super) const DISPLACED: &str = "Displaced";
 /// The annotation that determines which pods a ReplicaSet deletes first when it scales down.
 pub(super) const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 
+/// Returns the owner that controls a pod or its ReplicaSet.
+pub(super) fn controller_of(metadata: &ObjectMeta) -> Option<&OwnerReference> {
+    metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true))
+}
+
 /// The fields of a pod that redleader reads. The full type would add code for hundreds of unused fields.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
@@ -72,7 +77,7 @@ impl Pod {
 
     /// Returns the pod's controller, such as its ReplicaSet.
     pub(super) fn controller(&self) -> Option<&OwnerReference> {
-        self.metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true))
+        controller_of(&self.metadata)
     }
 
     /// Returns patch preconditions that cause a conflict if the pod has changed since it was read.

@@ -8,10 +8,11 @@ use k8s_openapi::api::apps::v1::{Deployment, DeploymentStrategy, ReplicaSet, Sta
 use k8s_openapi::api::core::v1;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use kube::core::{PartialObjectMeta, ResourceExt as _};
 use serde::Deserialize;
 use tracing::debug;
 
-use super::pod::Pod;
+use super::pod::{Pod, controller_of};
 use crate::api_server::client::{Api, REQUEST_LIMIT};
 use crate::api_server::failure::{Failure, within};
 use crate::api_server::notation::is_object_name;
@@ -198,13 +199,16 @@ impl Workload {
         };
         let Some(pod) = pod else { return outside_workload(format!("in namespace {namespace}")) };
 
-        // Only the ReplicaSet's metadata is needed, so the `Pod` type can deserialize it.
-        let set = match pod.controller().filter(|owner| owner.kind == "ReplicaSet") {
-            Some(owner) => api.objects::<ReplicaSet>(Some(namespace)).find::<Pod>(&owner.name).await?,
-            None => None,
+        let set: Option<PartialObjectMeta<ReplicaSet>> =
+            match pod.controller().filter(|owner| owner.kind == "ReplicaSet") {
+                Some(owner) => api.objects::<ReplicaSet>(Some(namespace)).find(&owner.name).await?,
+                None => None,
+            };
+        let controller = match self.kind {
+            WorkloadKind::Deployment => set.as_ref().and_then(|set| controller_of(&set.metadata)),
+            WorkloadKind::StatefulSet => pod.controller(),
         };
-        let owned = if self.kind == WorkloadKind::Deployment { set.as_ref() } else { Some(&pod) };
-        if owned.and_then(Pod::controller).map(|owner| &owner.uid) != workload.metadata.uid.as_ref() {
+        if controller.map(|owner| &owner.uid) != workload.metadata.uid.as_ref() {
             return outside_workload(format!("of {self}"));
         }
 
@@ -215,13 +219,13 @@ impl Workload {
     }
 
     /// Returns true if a pod of this workload has its latest revision. `set` is the ReplicaSet that controls the pod.
-    fn is_newest(&self, workload: &Controller, pod: &Pod, set: Option<&Pod>) -> bool {
+    fn is_newest(&self, workload: &Controller, pod: &Pod, set: Option<&PartialObjectMeta<ReplicaSet>>) -> bool {
         match self.kind {
             WorkloadKind::Deployment => {
                 let revision = workload.metadata.annotations.as_ref().and_then(|all| all.get(REVISION));
                 // A change made while the rollout is paused has no ReplicaSet or revision yet.
                 let is_rolled_out = !workload.spec.paused || workload.status.updated_replicas > 0;
-                is_rolled_out && set.and_then(|set| set.annotation(REVISION)) == revision
+                is_rolled_out && set.and_then(|set| set.annotations().get(REVISION)) == revision
             }
             WorkloadKind::StatefulSet => pod.label(REVISION_HASH) == Some(&workload.status.update_revision),
         }
