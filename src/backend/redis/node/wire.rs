@@ -88,7 +88,59 @@ impl io::Read for Reader<'_, '_> {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+
     use super::*;
+
+    /// A reply of each RESP2 type, with line breaks and a multi-byte character inside of strings.
+    const REPLIES: [&str; 10] = [
+        "+OK\r\n",
+        "-NOSCRIPT No matching script. Please use EVAL.\r\n",
+        ":-1234567890123\r\n",
+        "$-1\r\n",
+        "$0\r\n\r\n",
+        "$21\r\n# Server\r\nrun_id:é\r\n\r\n",
+        "*-1\r\n",
+        "*0\r\n",
+        "*3\r\n$7\r\nmessage\r\n$4\r\nlock\r\n$2\r\n42\r\n",
+        "*4\r\n:1\r\n*2\r\n$5\r\nowner\r\n$-1\r\n-ERR nested\r\n+end\r\n",
+    ];
+
+    /// Delivers [`REPLIES`] in these parts, and checks that each is returned with its last byte.
+    async fn assert_parsed<'a>(parts: impl IntoIterator<Item = &'a [u8]>) {
+        let (ours, mut theirs) = tokio::io::duplex(MAX_VALUE);
+        let mut wire = Wire::new(ours);
+        let mut replies = REPLIES.iter().peekable();
+        let mut unparsed = 0;
+        for part in parts {
+            theirs.write_all(part).await.unwrap();
+            unparsed += part.len();
+
+            while let Some(reply) = replies.next_if(|reply| reply.len() <= unparsed) {
+                let expected = redis::parse_redis_value(reply.as_bytes()).unwrap();
+                assert_eq!(wire.value().now_or_never().map(Result::unwrap), Some(expected), "{reply:?} after {part:?}");
+                unparsed -= reply.len();
+            }
+            assert!(wire.value().now_or_never().is_none(), "{:?} after {part:?}", replies.peek());
+        }
+        assert_eq!(replies.next(), None);
+    }
+
+    /// The `redis` crate does not document that its parser can resume after `WouldBlock`.
+    #[tokio::test]
+    async fn replies_can_be_split_at_every_byte() {
+        let bytes = REPLIES.concat().into_bytes();
+        // Tokio's cooperative scheduling would otherwise make a read pending although bytes have arrived.
+        tokio::task::unconstrained(async {
+            for at in 1..bytes.len() {
+                assert_parsed([&bytes[..at], &bytes[at..]]).await;
+            }
+            for size in 1..=bytes.len() {
+                assert_parsed(bytes.chunks(size)).await;
+            }
+        })
+        .await;
+    }
 
     #[tokio::test]
     async fn the_size_limit_applies_to_each_reply() {
