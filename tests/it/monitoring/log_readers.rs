@@ -12,6 +12,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use stderr::{Reader, Stderr};
 use terminal::Terminal;
+use test_support::wait::within;
 use test_support::witness::{
     Background, Witness, Written, exists, interleaved, program_after_setup, signal, watchdog, watchdog_below,
 };
@@ -244,15 +245,24 @@ fn dropped_lines_are_counted_and_reported_once_the_log_is_read() {
     let nodes = Servers::start(1);
     let stderr = Stderr::new(Reader::Nobody);
     stderr.fill();
-    // A long name makes long lines.
-    let lock = "x".repeat(500);
-    let settings = ["--ttl", "1s", "--node-timeout", "20ms", "--renew-every", "20ms", "--log-level", "trace"];
+    // Each extend logs the lock's name, and JSON doubles each backslash, so about 55 extends fill the log's queue.
+    let lock = "\\".repeat(500);
+    // The extend interval cannot be shorter than the node timeout, which has to allow for late replies on a busy host.
+    let settings = ["--ttl", "2s", "--node-timeout", "100ms", "--renew-every", "100ms", "--log-level", "trace"];
     let options = ReplicaOptions::new(&lock, "a", &nodes.urls()).args(settings);
     let replica = stderr.redirect(options, &binary()).start();
-    wait_until("it leads", LONG, || replica.leads());
+    let wait_for = |what: &str, holds: &dyn Fn() -> bool| {
+        let found = within(LONG, || holds().then_some(()));
+        assert!(found.is_some(), "timed out waiting for: {what}; /readyz: {:?}", replica.readyz());
+    };
+    wait_for("it leads", &|| replica.leads());
     let dropped = || replica.metric("log_lines_dropped_total", &[]);
-    wait_until("lines are dropped", LONG, || dropped() > 0.0);
-    stays_true("it keeps leading for longer than its TTL", Duration::from_millis(1200), || replica.leads());
+    wait_for("lines are dropped", &|| dropped() > 0.0);
+    stays_true("it keeps leading for longer than its TTL", TTL * 6 / 5, || {
+        let (status, body) = replica.readyz();
+        assert_eq!(status, 200, "it stopped leading while its log was full; /readyz: {body}");
+        true
+    });
     let mut bound = None;
     let reported = stderr.read_until("the log reports the missing lines", LONG, |line| {
         let line: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
