@@ -2,12 +2,12 @@
 //!
 //! [`Api`] uses `kube` for the in-cluster configuration, TLS, proxies and building requests ([`kube::core::Request`]).
 //! It has its own kubeconfig loader and credentials, whose modules give the reasons. It avoids the typed `kube::Api`
-//! for four reasons:
+//! for two reasons:
 //!
-//! - `kube::Api` cannot set a server-side timeout, so a late request could overwrite a newer state.
-//! - It drops the `Retry-After` header.
+//! - `kube::Api` cannot set a server-side timeout on a write, so a late request could overwrite a newer state.
 //! - It reads responses and watch lines without a size limit.
-//! - It ends each watch after 290 seconds, whereas ours last ten minutes.
+//!
+//! `kube`'s retries are off, because they could resend a stale write, so [`Api`] honours `Retry-After` itself.
 
 mod access;
 mod authenticator;
