@@ -270,13 +270,13 @@ ALERTS = (
         severity="critical",
         summary=f"The leader of {NAME} is not Ready",
         description="{{ if $labels.pod }}"
-                    f"Pod {POD}{IN_NAMESPACE} has led {NAME} for two minutes without being Ready. No Service sends it "
-                    "requests, and no other pod may do its work. Find the failing probe with `kubectl describe pod`. "
-                    "To hand over, run `redleader resign --for 10m` in the pod."
+                    f"Pod {POD}{IN_NAMESPACE} has led {NAME} for two minutes without being Ready. No other pod may do "
+                    "its work, and unless all replicas serve, requests fail. Find the failing probe with `kubectl "
+                    "describe pod`. To hand over, run `redleader resign --for 10m` in the pod."
                     "{{ else }}"
-                    f"For over two minutes, no leader of {FULL_NAME} has been ready, because its app fails or its pod "
-                    "is not in the Service. Get each replica's reason from its status page or with `redleader "
-                    "replicas`, and read the app's log."
+                    f"For over two minutes, no leader of {FULL_NAME} has been ready, because its app fails, or because "
+                    "only the leader serves and its pod is not in the Service. Get each replica's reason from its "
+                    "status page or with `redleader replicas`, and read the app's log."
                     "{{ end }}",
     ),
     Alert(
@@ -286,8 +286,8 @@ ALERTS = (
         expr=f"{per_lock(STANDBYS)}\nunless on ({LOCK}) ({STANDBYS} unless {UNREADY} == 1)",
         wait="15m",
         summary=f"No standby of {NAME} is ready",
-        description=f"For 15 minutes, no standby of {FULL_NAME} has been ready, so the leader's next failure is an "
-                    "outage. A rollout may be stuck. Get each standby's reason from its status page or with "
+        description=f"For 15 minutes, no standby of {FULL_NAME} has been ready, so the leader's next failure "
+                    "stops its work. A rollout may be stuck. Get each standby's reason from its status page or with "
                     "`redleader replicas`.",
     ),
     Alert(

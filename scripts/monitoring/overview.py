@@ -129,7 +129,7 @@ def current_state() -> list[Visual]:
     failed = total("outcome", growth("outcome", ALL.lock("extend_attempts_total", FAILED), "5m"))
     return [
         stat(Panel(2, "Lock holder", 12, 4, "The holder of the lock, regardless of the selected pods. It is not ready "
-                   "if its app fails, or its pod is not in the Service."),
+                   "if its app fails, or if only the leader serves and its pod is not in the Service."),
              {"{{holder}}": lock_holder()}, text="name", fill="background", empty="Unknown",
              colours=thresholds(UNKNOWN, *sorted((state.code, state.colour) for state in LOCK_STATES))),
         stat(Panel(30, "Extend latency", 12, 4, "The duration of extends in the last five minutes, including failed "

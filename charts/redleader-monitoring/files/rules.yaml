@@ -469,7 +469,7 @@ groups:
           summary: >-
             The leader of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} is not Ready
           description: >-
-            {{ if $labels.pod }}Pod {{ $labels.pod }}{{ with $labels.namespace }} in {{ . }}{{ end }} has led {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} for two minutes without being Ready. No Service sends it requests, and no other pod may do its work. Find the failing probe with `kubectl describe pod`. To hand over, run `redleader resign --for 10m` in the pod.{{ else }}For over two minutes, no leader of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} has been ready, because its app fails or its pod is not in the Service. Get each replica's reason from its status page or with `redleader replicas`, and read the app's log.{{ end }}
+            {{ if $labels.pod }}Pod {{ $labels.pod }}{{ with $labels.namespace }} in {{ . }}{{ end }} has led {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} for two minutes without being Ready. No other pod may do its work, and unless all replicas serve, requests fail. Find the failing probe with `kubectl describe pod`. To hand over, run `redleader resign --for 10m` in the pod.{{ else }}For over two minutes, no leader of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} has been ready, because its app fails, or because only the leader serves and its pod is not in the Service. Get each replica's reason from its status page or with `redleader replicas`, and read the app's log.{{ end }}
           runbook: docs/runbooks/RedleaderLeaderNotReady.md in the source of redleader
 
       # A standby counts as ready unless it knows better, so wrappers and earlier releases raise nothing. The wait
@@ -485,7 +485,7 @@ groups:
           summary: >-
             No standby of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} is ready
           description: >-
-            For 15 minutes, no standby of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} has been ready, so the leader's next failure is an outage. A rollout may be stuck. Get each standby's reason from its status page or with `redleader replicas`.
+            For 15 minutes, no standby of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} has been ready, so the leader's next failure stops its work. A rollout may be stuck. Get each standby's reason from its status page or with `redleader replicas`.
           runbook: docs/runbooks/RedleaderNoReadyStandby.md in the source of redleader
 
       # The clock margin is 10 % by default, and 1 % is a hundred times the error of a healthy clock. A Lease is
