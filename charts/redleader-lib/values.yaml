@@ -1,6 +1,7 @@
 # The values that the named templates read. A chart that depends on this one with the alias `redleader` has them under
-# `.Values.redleader`. The README of the redleader chart documents them, and the defaults are the same.
-# The routing mode. In mode `label`, your Service must select `redleader.dev/role: leader`.
+# `.Values.redleader`. The README of the redleader chart documents them. Its `mode` defaults to `label` instead.
+# The routing mode. In mode `label`, your Service must select `redleader.dev/role: leader`. In mode `all`, it
+# selects every replica.
 mode: readiness
 lock: ""
 fullnameOverride: ""
@@ -13,7 +14,7 @@ commonAnnotations: {}
 image: {repository: redleader, tag: "", digest: "", pullPolicy: ""}
 # Your chart defines the container. Only the ports, the resources, and the presence of an image and a command are used.
 # `redleader.appProbes` also reads `startupProbe`, `readinessProbe`, `livenessProbe` and `lifecycle`.
-# In mode `readiness`, the sidecar runs the first two as well.
+# In the modes `readiness` and `all`, the sidecar runs the first two as well.
 # With `wrap.enabled`, `redleader.env` reads the probes instead, and `env` for `$(NAME)` in their commands.
 app: {image: "", command: [], port: null, ports: [], resources: {}, serviceAccountToken: false}
 # The proxy requires the templates that README.md lists for it.

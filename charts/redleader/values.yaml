@@ -31,8 +31,8 @@ app:
   serviceAccountToken: false
   # The app's startup probe. With `wrap.enabled` it is the leader's startup check, unless `proxy.startupCheck` is set.
   startupProbe: {}
-  # The app's readiness probe. A pod receives requests only if both the app and redleader are ready. With
-  # `wrap.enabled` it is the leader's readiness check instead, for which the proxy holds requests after each start.
+  # The app's readiness probe. A pod receives requests only while it passes. With `wrap.enabled` it is the leader's
+  # readiness check instead, for which the proxy holds requests after each start.
   readinessProbe: {}
   # The app's liveness probe. With `wrap.enabled` the leader runs it, and stops the app and hands over if it fails.
   livenessProbe: {}
@@ -71,15 +71,16 @@ global:
 replicas: 3
 # Let an autoscaler manage the replica count, like `replicas: null`. An upgrade keeps the current count.
 autoscaled: false
-# The routing mode: `label` (the Service selects the leader's label), `readiness` (standbys are not Ready) or `gate` (a
-# pod readiness gate). docs/guides/modes.md compares them. Defaults to `label`; an existing release keeps its mode.
+# The routing mode: `label` (the Service selects the leader's label), `readiness` (standbys are not Ready), `gate` (a pod
+# readiness gate) or `all` (every replica serves, and only background work follows the leader). docs/guides/modes.md
+# compares them. Defaults to `label`; an existing release keeps its mode.
 mode: ""
 
 ## Proxy
 
 proxy:
   # Route the Service through redleader's proxy, which passes requests only to the leader's app. In mode `label`, it also
-  # holds them during a handover. Requires a port. docs/guides/proxy.md describes it.
+  # holds them during a handover. Requires a port, and is rejected in mode `all`. docs/guides/proxy.md describes it.
   enabled: false
   # The protocol of `app.port` only: `http` for plain HTTP/1.1 and WebSocket, or `tcp` for TLS, gRPC and databases.
   protocol: http
@@ -133,6 +134,7 @@ ingress:
   # The TLS certificates. Each has a `secretName` and `hosts`.
   tls: []
   # The Service to point to: `replicas` or `leader`. Defaults to `replicas` with `proxy.enabled`, and else to `leader`.
+  # In mode `all`, the route reaches every replica, and `leader` is rejected.
   backend: ""
 
 httpRoute:
@@ -153,7 +155,7 @@ httpRoute:
 
 wrap:
   # Run `app.command` under `redleader run --`, so that it runs only on the leader. Use this for an app with local
-  # files, or with background work that does not check for leadership.
+  # files, or with background work that does not check for leadership. It is rejected in mode `all`.
   enabled: false
   # Hand over and end the container after any exit of the command, or a failed startup or liveness probe. The kubelet then
   # starts a fresh container, counts the restart and keeps the previous log. Recommended for servers.
@@ -349,23 +351,24 @@ priorityClassName: ""
 ## Rollouts and termination
 
 # In modes `readiness` and `gate`, keep the old leader during a rollout until a new pod's app is ready, and then hand
-# over. Recommended in those modes, and ignored in mode `label`. docs/guides/modes.md has its requirements and limits.
+# over. Recommended in those modes, and ignored in `label` and `all`. docs/guides/modes.md has its requirements and
+# limits.
 rolloutHandover: false
-# The Deployment's update strategy. In mode `label`, the Kubernetes default applies. If only the leader is Ready, the
+# The Deployment's update strategy. If all pods are Ready, the Kubernetes default applies. If only the leader is, the
 # default replaces all pods at once, because other strategies deadlock without `rolloutHandover`.
 strategy: null
 # Number of old ReplicaSets that Kubernetes keeps. Defaults to 10.
 revisionHistoryLimit: null
 
 pdb:
-  # Create a PodDisruptionBudget with `maxUnavailable: 1`. Defaults to true in mode `label` with two or more replicas.
-  # It is rejected if only the leader is Ready, because it would block every drain.
+  # Create a PodDisruptionBudget with `maxUnavailable: 1`. Defaults to true in the modes `label` and `all` with two or
+  # more replicas. It is rejected if only the leader is Ready, because it would block every drain.
   enabled: null
 
 # Time for which a resigning leader keeps the lock after it announces its step-down, so that the Service updates first.
 # A terminating leader instead stays alive this long after its release, so that late connections do not hang.
-# Defaults to 1.5 s in mode `label`, or 0 s there with `proxy.enabled`, and to 3 s in the other modes. With `wrap` and no
-# port, it is 0 s.
+# Defaults to 1.5 s in mode `label`, and to 3 s in the modes `readiness` and `gate`. It defaults to 0 s in mode `all`, in
+# mode `label` with `proxy.enabled`, and for a wrapped app without a port.
 handoverDelay: ""
 # Time after which redleader kills an app under `wrap.enabled` that has not stopped. It does not limit a sidecar's app,
 # which leads until it exits or `terminationGracePeriodSeconds` ends: see docs/guides/operations.md#apps-that-stop-slowly.
@@ -388,7 +391,8 @@ renewEvery: ""
 # Timeout of a request to one Redis node. Defaults to ttl/20, or ttl/5 on a Lease.
 nodeTimeout: ""
 # Time before the deadline at which work must stop if extends fail. Defaults to 3s, in which a working kubelet marks the
-# pod unready. The default is ttl/8 in mode `label` with a TTL up to 5.5s (Lease: 10s), and with `wrap` without a port.
+# pod unready. It defaults to ttl/8 in mode `all`, for a wrapped app without a port, and in mode `label` if the TTL is at
+# most 5.5s, or 10s on a Lease.
 grace: ""
 # Time for which a Redis node cannot vote after it restarts or is new to the lock. Defaults to ttl x (1 + clockMargin).
 quarantine: ""
@@ -496,7 +500,8 @@ podAnnotations: {}
 
 ## Extra containers, volumes and objects
 
-# Extra containers in the replicas' pods.
+# Extra containers in the replicas' pods. A terminating leader keeps the lock until all of them have stopped, so each must
+# stop at SIGTERM. A helper, such as a log tailer, belongs in `initContainers` with `restartPolicy: Always`.
 extraContainers: []
 # Init containers, which run before redleader starts.
 initContainers: []
@@ -518,7 +523,7 @@ wait:
   timeout: 4m
 
 labelLeader:
-  # Run a hook that labels the current leader before a release switches to mode `label`, so that the Service keeps
+  # Run a hook that labels the current leader before a gated release switches to mode `label`, so that the Service keeps
   # reaching it. Argo CD renders without cluster access, and therefore runs the hook on every sync. The hook is omitted
   # without `rbac.create`, and with `admissionPolicy.enabled` unless the chart creates the service account.
   enabled: true

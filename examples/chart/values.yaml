@@ -24,10 +24,12 @@ livenessProbe:
   httpGet: {path: /, port: http}
 readinessProbe:
   httpGet: {path: /, port: http}
+# In mode `all`, set {preStop: {sleep: {seconds: 5}}}, so that a pod leaves the Service before it stops.
+lifecycle: {}
 
 # The values of the library chart.
 redleader:
-  # `label` or `readiness`. Always set it, because Helm can lose a library's defaults.
+  # `label`, `readiness` or `all`. Always set it, because Helm can lose a library's defaults.
   mode: label
   image:
     repository: registry.example/redleader

@@ -8,7 +8,7 @@ use crate::probes;
 const APP: &str = "app.image=web,app.port=8080";
 
 /// Returns the notes of a wrapped app with these further values.
-fn notes(values: &Value) -> String {
+pub(crate) fn notes(values: &Value) -> String {
     probes::render(MAIN, &[values]).unwrap().split_once("\nNOTES:\n").unwrap().1.to_owned()
 }
 

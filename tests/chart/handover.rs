@@ -173,7 +173,7 @@ fn the_selector_follows_labels_that_change_after_the_rendering() {
 }
 
 /// Returns the object from this template.
-fn object(output: &str, template: &str) -> Value {
+pub(crate) fn object(output: &str, template: &str) -> Value {
     let manifest = output.split("\nNOTES:").next().unwrap();
     let document = manifest.split("\n---\n").find(|document| document.contains(template)).unwrap();
     redleader::program::inject::objects(document).unwrap().remove(0)

@@ -10,6 +10,8 @@ mod examples;
 mod generated;
 mod handover;
 mod hooks;
+mod mode_all;
+mod mode_switches;
 mod monitoring;
 mod probes;
 mod proxy;

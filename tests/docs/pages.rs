@@ -22,6 +22,7 @@ const PRINTED_BY_RELEASES: &[&str] = &[
     "docs/guides/lease-backend.md#choosing-a-backend",
     "docs/guides/lease-backend.md#rbac-permissions",
     "docs/guides/modes.md#rollouts",
+    "docs/guides/modes.md#serving-on-all-replicas",
     "docs/guides/monitoring.md#installing-the-alert-rules",
     "docs/guides/proxy.md#guarantees",
     "docs/guides/redis.md#managed-redis-services",

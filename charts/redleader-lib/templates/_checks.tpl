@@ -6,6 +6,9 @@
   {{- else -}}
     {{- include "redleader.checkNodes" . -}}
   {{- end -}}
+  {{- if include "redleader.servesOnAll" . -}}
+    {{- include "redleader.checkModeAll" . -}}
+  {{- end -}}
   {{- include "redleader.checkApp" . -}}
   {{- if .Values.proxy.enabled -}}
     {{- include "redleader.checkProxy" . -}}

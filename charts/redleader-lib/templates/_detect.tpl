@@ -35,6 +35,8 @@ The strategy Recreate {{ $cannot }}, or to a missing image: it stops all old pod
 wrap.enabled {{ $cannot }}: the command runs only on the leader, so a rollout cannot try it first.
   {{- else if or .Values.app.readinessProbe .Values.app.startupProbe -}}
     {{- /* The rollout waits for the app's probe, so no warning is needed. */ -}}
+  {{- else if include "redleader.servesOnAll" . -}}
+This release {{ $cannot }}: in mode all, a rollout waits for the app only if it has a readiness probe.
   {{- else if include "redleader.isImageBefore" (dict "context" . "minor" 4) -}}
 image.tag {{ .Values.image.tag }} {{ $cannot }}: an image older than 0.4.0 may ignore appReady.detect.
   {{- else if has (include "redleader.detect" .) (list "" "on") -}}

@@ -1,8 +1,8 @@
 {{/* The value `rolloutHandover`, with which a rollout keeps the old leader until a new pod's app is ready. */}}
 
-{{/* True if the replicas have a revision. In mode `label`, a rollout waits for the new pods anyway. */}}
+{{/* True if the replicas have a revision. In the modes `label` and `all`, a rollout waits for the new pods anyway. */}}
 {{- define "redleader.handsOver" -}}
-  {{- if and (ne (include "redleader.mode" .) "label") .Values.rolloutHandover -}}
+  {{- if and (include "redleader.isGated" .) .Values.rolloutHandover -}}
     true
   {{- end -}}
 {{- end -}}

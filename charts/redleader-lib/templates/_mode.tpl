@@ -1,4 +1,4 @@
-{{/* Routing modes, which determine how requests reach the leader. */}}
+{{/* Routing modes, which determine the replicas that get requests. */}}
 
 {{/* Returns the configured mode, or else the running release's mode, or else `label`. */}}
 {{- define "redleader.mode" -}}
@@ -10,28 +10,50 @@
   {{- end -}}
 {{- end -}}
 
-{{/*
-True if the Service selects the leader by label. It stays true for the upgrade that leaves mode `label`, because the old
-standbys are Ready until the rollout replaces them.
-*/}}
-{{- define "redleader.selectsRole" -}}
+{{/* True in the modes that keep standbys out of the Service by their readiness. */}}
+{{- define "redleader.isGated" -}}
+  {{- if has (include "redleader.mode" .) (list "readiness" "gate") -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/* True if every replica gets requests, and only the app's background work follows the leader. */}}
+{{- define "redleader.servesOnAll" -}}
+  {{- if eq (include "redleader.mode" .) "all" -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/* True if the new or the running pods are in mode `label`. */}}
+{{- define "redleader.isOrLeavesLabelMode" -}}
   {{- $modes := list (include "redleader.mode" .) (include "redleader.running" . | fromJson).mode -}}
   {{- if has "label" $modes -}}
     true
   {{- end -}}
 {{- end -}}
 
+{{/*
+True if the Service selects the leader by label. It stays true for the upgrade from mode `label` to a gated mode,
+because the old standbys are Ready until the rollout replaces them. In mode `all`, they may have requests at once.
+*/}}
+{{- define "redleader.selectsRole" -}}
+  {{- if and (include "redleader.isOrLeavesLabelMode" .) (not (include "redleader.servesOnAll" .)) -}}
+    true
+  {{- end -}}
+{{- end -}}
+
 {{/* True if standbys must be kept from receiving requests. A wrapped worker without ports receives none. */}}
-{{- define "redleader.hasTraffic" -}}
+{{- define "redleader.routesToLeader" -}}
   {{- include "redleader.values" . -}}
-  {{- if or (not .Values.wrap.enabled) .Values.app.port .Values.app.ports -}}
+  {{- $getsRequests := or (not .Values.wrap.enabled) .Values.app.port .Values.app.ports -}}
+  {{- if and $getsRequests (not (include "redleader.servesOnAll" .)) -}}
     true
   {{- end -}}
 {{- end -}}
 
 {{/* True if only the leader is Ready. */}}
 {{- define "redleader.onlyLeaderReady" -}}
-  {{- if and (include "redleader.hasTraffic" .) (ne (include "redleader.mode" .) "label") -}}
+  {{- if and (include "redleader.routesToLeader" .) (include "redleader.isGated" .) -}}
     true
   {{- end -}}
 {{- end -}}

@@ -90,8 +90,8 @@ livenessProbe:
   timeoutSeconds: 2
   failureThreshold: 3
 
-  {{- if include "redleader.hasTraffic" . }}
-    {{- $path := ternary "/routez" "/readyz" (eq (include "redleader.mode" .) "label") }}
+  {{- if include "redleader.routesToLeader" . }}
+    {{- $path := ternary "/routez" "/readyz" (empty (include "redleader.isGated" .)) }}
 # Probes every second and fails at once, so that a former leader stops receiving requests quickly.
 readinessProbe:
   httpGet: {path: {{ $path }}, port: redleader}

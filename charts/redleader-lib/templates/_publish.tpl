@@ -1,8 +1,11 @@
 {{/* Publishing leadership through the API server. A mode enables the publisher that it depends on. */}}
 
-{{/* True if the replicas set the role label on their pods. */}}
+{{/*
+True if the replicas set the role label on their pods. They keep it for the upgrade that leaves mode `label`, because
+the Service still selects it, or does so again after a rollback.
+*/}}
 {{- define "redleader.publishesLabel" -}}
-  {{- if or .Values.publish.label (include "redleader.selectsRole" .) -}}
+  {{- if or .Values.publish.label (include "redleader.isOrLeavesLabelMode" .) -}}
     true
   {{- end -}}
 {{- end -}}
@@ -14,9 +17,16 @@
   {{- end -}}
 {{- end -}}
 
+{{/* True if the mode enables a publisher, whose RBAC permissions let a replica read its pod. */}}
+{{- define "redleader.modeReadsPod" -}}
+  {{- if has (include "redleader.mode" .) (list "label" "gate") -}}
+    true
+  {{- end -}}
+{{- end -}}
+
 {{/* True if a replica with these values reads its pod's status, also after the next upgrade. */}}
 {{- define "redleader.readsPod" -}}
-  {{- if or .Values.publish.label .Values.publish.condition (ne (include "redleader.mode" .) "readiness") -}}
+  {{- if or .Values.publish.label .Values.publish.condition (include "redleader.modeReadsPod" .) -}}
     true
   {{- end -}}
 {{- end -}}

@@ -77,13 +77,35 @@ Returns the `name` and `port` of the Service that a route points to, as JSON.
 (dict "context" CONTEXT "key" KEY_OF_THE_VALUES "apiVersion" API_VERSION "kind" KIND)
 */}}
 {{- define "redleader.routeBackend" -}}
+  {{- $port := include "redleader.ports" .context | fromJsonArray | first -}}
+  {{- if not $port -}}
+    {{- fail (printf "%s.enabled needs a port to send requests to: set app.port" .key) -}}
+  {{- end -}}
+
+  {{- $name := "" -}}
+  {{- if include "redleader.servesOnAll" .context -}}
+    {{- if eq (toString (get .context.Values .key).backend) "leader" -}}
+      {{- $message := print
+        "%s.backend leader cannot be used in mode all, where no Service selects the leader: "
+        "leave it out, or use mode label" -}}
+      {{- fail (printf $message .key) -}}
+    {{- end -}}
+    {{- $name = include "redleader.hostName" .context -}}
+  {{- else -}}
+    {{- $name = include "redleader.serviceToLeader" . -}}
+  {{- end -}}
+  {{- dict "name" $name "port" ($port.servicePort | default $port.port | int64) | toJson -}}
+{{- end -}}
+
+{{/*
+Returns the name of the Service through which a route reaches only the leader's app. It takes the argument of
+`redleader.routeBackend`.
+*/}}
+{{- define "redleader.serviceToLeader" -}}
   {{- $context := .context -}}
   {{- $given := (get $context.Values .key).backend -}}
   {{- $backend := $given | default (ternary "replicas" "leader" $context.Values.proxy.enabled) -}}
   {{- $port := include "redleader.ports" $context | fromJsonArray | first -}}
-  {{- if not $port -}}
-    {{- fail (printf "%s.enabled needs a port to send requests to: set app.port" .key) -}}
-  {{- end -}}
 
   {{- $isProxied := and $context.Values.proxy.enabled (ne (toString $port.proxy) "none") -}}
   {{- if and (eq $backend "replicas") (not $isProxied) -}}
@@ -105,8 +127,7 @@ Returns the `name` and `port` of the Service that a route points to, as JSON.
   {{- end -}}
 
   {{- $nameTemplate := ternary "redleader.replicasServiceName" "redleader.hostName" (eq $backend "replicas") -}}
-  {{- $name := include $nameTemplate $context -}}
-  {{- dict "name" $name "port" ($port.servicePort | default $port.port | int64) | toJson -}}
+  {{- include $nameTemplate $context -}}
 {{- end -}}
 
 {{/* Returns the Ingress, if it is enabled. */}}

@@ -299,7 +299,7 @@ rules:
   pattern: 'stop|exit|signal=(SIG)?({{ replace ", " "|" $signals }})'
   must: 'be stop, exit, or signal= and one of {{ $signals }}'
 - {values: [wrap.onExit], variables: [ON_EXIT], oneOf: [exit, restart, release]}
-- {values: [mode], oneOf: [label, readiness, gate]}
+- {values: [mode], oneOf: [label, readiness, gate, all]}
 - {values: [strategy.type], oneOf: [Recreate, RollingUpdate]}
 - {values: ["app.ports[].protocol"], oneOf: [TCP, UDP, SCTP]}
 - {values: [proxy.protocol], oneOf: [http, tcp]}

@@ -17,6 +17,7 @@ Returns the running workload as JSON, or {} if there is none. The result is cach
   images       the images of the pod template
   proxyPorts   its proxy ports, as strings
   hasRevision  true if its leader hands over during a rollout
+  features     see `redleader.featuresOfPod`
   searched     true if it was not found by name, and the `workload` value could name another one
 If the workload is ambiguous, the only field is `others`, which lists the candidates.
 */}}
@@ -147,7 +148,8 @@ Returns JSON with `workload` and `searched`, or with `others` if the workload is
     "selector" $spec.selector.matchLabels
     "ordered" (eq ($spec.podManagementPolicy | default "") "OrderedReady")
     "images" $images
-    "proxyPorts" $proxyPorts -}}
+    "proxyPorts" $proxyPorts
+    "features" (include "redleader.featuresOfPod" $pod | fromJson) -}}
   {{- if $hasRevision -}}
     {{- $_ := set $facts "hasRevision" true -}}
   {{- end -}}
@@ -170,6 +172,9 @@ Returns JSON with `workload` and `searched`, or with `others` if the workload is
         {{- $mode = "label" -}}
       {{- else if $probePath -}}
         {{- $mode = "readiness" -}}
+      {{- else if and (eq $container.name "redleader") (eq (toJson $container.args) `["run"]`) -}}
+        {{- /* The library's sidecar has a readiness probe in every other mode. */ -}}
+        {{- $mode = "all" -}}
       {{- else if and (has "REDLEADER_KUBE_LABEL" $names) (not $.publish.label) -}}
         {{- $mode = "label" -}}
       {{- else if and (has "REDLEADER_KUBE_CONDITION" $names) (not $.publish.condition) -}}
@@ -188,13 +193,32 @@ Returns JSON with `workload` and `searched`, or with `others` if the workload is
   {{- $mode -}}
 {{- end -}}
 
+{{/* Returns JSON with the booleans `isWrapped`, `hasProxy` and `publishesLabel` for a pod spec. */}}
+{{- define "redleader.featuresOfPod" -}}
+  {{- $containers := list -}}
+  {{- $variables := list -}}
+  {{- range $container := concat (.initContainers | default list) (.containers | default list) -}}
+    {{- $containers = append $containers $container.name -}}
+    {{- range $variable := $container.env -}}
+      {{- $variables = append $variables $variable.name -}}
+    {{- end -}}
+  {{- end -}}
+
+  {{- dict
+    "isWrapped" (has "redleader-install" $containers)
+    "hasProxy" (has "REDLEADER_PROXY" $variables)
+    "publishesLabel" (has "REDLEADER_KUBE_LABEL" $variables) | toJson -}}
+{{- end -}}
+
 {{/*
 Returns JSON about the pods that match a selector: their `count`, the number that are terminating (`ending`), and their
-distinct `contenders`. A workload's status omits terminating pods, although such a pod can lead until its app exits.
+distinct `contenders` and `features`. A workload's status omits terminating pods, although such a pod can lead until its
+app exits.
 (dict "namespace" NAMESPACE "selector" LABELS)
 */}}
 {{- define "redleader.podsOf" -}}
   {{- $contenders := list -}}
+  {{- $features := list -}}
   {{- $terminating := 0 -}}
   {{- $pods := lookup "v1" "Pod" .namespace "" | default dict -}}
   {{- range $pod := $pods.items -}}
@@ -213,11 +237,16 @@ distinct `contenders`. A workload's status omits terminating pods, although such
     {{- if and $isSelected (not $isFinished) -}}
       {{- $contender := include "redleader.contenderOfPod" $pod.spec | replace "$(POD_NAMESPACE)" $.namespace -}}
       {{- $contenders = append $contenders (fromJson $contender) -}}
+      {{- $features = append $features (include "redleader.featuresOfPod" $pod.spec | fromJson) -}}
       {{- if $isTerminating -}}
         {{- $terminating = add1 $terminating -}}
       {{- end -}}
     {{- end -}}
   {{- end -}}
 
-  {{- dict "contenders" (uniq $contenders) "count" (len $contenders) "ending" $terminating | toJson -}}
+  {{- dict
+    "contenders" (uniq $contenders)
+    "features" (uniq $features)
+    "count" (len $contenders)
+    "ending" $terminating | toJson -}}
 {{- end -}}

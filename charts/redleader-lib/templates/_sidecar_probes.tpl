@@ -1,6 +1,7 @@
 {{/*
-The probes of a sidecar's app. In mode `readiness` the sidecar cannot read their results from its pod's status, so it
-runs them too. Nothing here rejects a probe, because the kubelet may accept one that the sidecar cannot run.
+The probes of a sidecar's app. In the modes `readiness` and `all`, the sidecar may be unable to read their results from
+its pod's status, so it runs them too. Nothing here rejects a probe, because the kubelet may accept one that the sidecar
+cannot run.
 */}}
 
 {{/*
@@ -11,7 +12,7 @@ which lists the values whose results it can neither get that way nor read from i
   {{- $checks := dict -}}
   {{- $unsupported := list -}}
   {{- $detects := and (include "redleader.detect" .) (not .Values.wrap.enabled) -}}
-  {{- if and $detects (eq (include "redleader.mode" .) "readiness") -}}
+  {{- if and $detects (not (include "redleader.modeReadsPod" .)) -}}
     {{- range $key, $variable := dict "startupProbe" "APP_STARTUP_PROBE" "readinessProbe" "APP_READINESS_PROBE" -}}
       {{- with get $.Values.app $key -}}
         {{- $probe := include "redleader.sidecarProbe" (dict "context" $ "probe" .) -}}

@@ -61,7 +61,7 @@ before the deadline. Returns nothing if the binary's default should apply.
 
   {{- if .Values.grace -}}
     {{- .Values.grace -}}
-  {{- else if not (include "redleader.hasTraffic" .) -}}
+  {{- else if not (include "redleader.routesToLeader" .) -}}
     {{- /* No Service has to follow a step-down. */ -}}
   {{- else if gt $room 3000 -}}
     3s
@@ -87,7 +87,7 @@ Gated pods keep theirs with the proxy, so that two pods are not Ready together.
     {{- .Values.handoverDelay -}}
   {{- else if include "redleader.onlyLeaderReady" . -}}
     3s
-  {{- else if or .Values.proxy.enabled (not (include "redleader.hasTraffic" .)) -}}
+  {{- else if or .Values.proxy.enabled (not (include "redleader.routesToLeader" .)) -}}
     0s
   {{- else -}}
     1500ms

@@ -23,6 +23,8 @@ on are compared with the running workload (SPECIFICATION.md, rules 21 to 23).
       {{- fail (printf $message $running.name (include "redleader.mode" .)) -}}
     {{- end -}}
 
+    {{- include "redleader.checkModeSwitch" . -}}
+
     {{- if ne (toJson $new) (toJson $running.contender) -}}
       {{- include "redleader.checkContenders" (dict "context" . "running" $running "new" $new) -}}
     {{- end -}}

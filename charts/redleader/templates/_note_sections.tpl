@@ -1,4 +1,4 @@
-{{/* The sections of NOTES.txt. Each takes the context, and returns text without a line break at either end. */}}
+{{/* The sections of NOTES.txt. Most take the context, and each returns text without a line break at either end. */}}
 
 {{/* Returns the arguments of `kubectl exec` between the pod and the subcommand. */}}
 {{- define "redleader.execArguments" -}}
@@ -25,7 +25,7 @@ Admit its pods with networkPolicy.nodesFrom.
   {{- end }}
 {{- end -}}
 
-{{/* Explains how to show the leader, and how to hand over in a release without a Service. */}}
+{{/* Explains how to show the leader, and how to hand over if no Service selects it. */}}
 {{- define "redleader.electionNote" -}}
   {{- $name := include "redleader.fullname" . -}}
   {{- $mode := include "redleader.mode" . -}}
@@ -36,38 +36,53 @@ Admit its pods with networkPolicy.nodesFrom.
 
 To show the leader:
   kubectl -n {{ .Release.Namespace }} exec deploy/{{ $name }} {{ $command }} status
-  {{- if not (include "redleader.ports" . | fromJsonArray) }}
-To hand over leadership:
-  kubectl -n {{ .Release.Namespace }} exec {{ include "redleader.leaderPod" . }} {{ $command }} resign
+  {{- $servesOnAll := include "redleader.servesOnAll" . }}
+  {{- if or $servesOnAll (not (include "redleader.ports" . | fromJsonArray)) }}
+    {{- $leaderPod := include "redleader.leaderPod" . }}
+To hand over leadership{{ if eq $leaderPod "LEADER_POD" }}, with the name that the first command prints{{ end }}:
+  kubectl -n {{ .Release.Namespace }} exec {{ $leaderPod }} {{ $command }} resign
     {{- if and .Values.app.image (not .Values.wrap.enabled) }}
 
 WARNING: The app runs on every replica, and the sidecar does not stop its work on a standby.
 Let it ask $REDLEADER_URL/leader before each unit of work: see docs/guides/singleton-work.md.
+      {{- if not $servesOnAll }}
 Or set wrap.enabled and app.command, so that it runs only on the leader.
+      {{- end }}
     {{- end }}
   {{- end }}
 {{- end -}}
 
-{{/* Explains how requests reach the leader, if the release has a Service. */}}
+{{/* Explains which replicas get the requests, if the release has a Service. */}}
 {{- define "redleader.serviceNote" -}}
   {{- with $ports := include "redleader.ports" . | fromJsonArray -}}
-    {{- $service := include "redleader.hostName" $ -}}
-    {{- $namespace := $.Release.Namespace -}}
     {{- $port := first $ports -}}
     {{- $servicePort := $port.servicePort | default $port.port | int64 -}}
-    {{- if and (include "redleader.onlyLeaderReady" $) ($.Values.service.spec).publishNotReadyAddresses -}}
-WARNING: Every replica gets the requests to http://{{ $service }}.{{ $namespace }}:{{ $servicePort }}.
-With service.spec.publishNotReadyAddresses, the Service includes the standbys: remove that value, or use mode `label`.
+    {{- $url := printf "http://%s.%s:%d" (include "redleader.hostName" $) $.Release.Namespace $servicePort -}}
+    {{- if include "redleader.servesOnAll" $ -}}
+Requests to {{ $url }} go to every Ready replica.
     {{- else -}}
-Requests to the leader go to http://{{ $service }}.{{ $namespace }}:{{ $servicePort }}.
-    {{- end }}
+      {{- include "redleader.leaderServiceNote" (dict "context" $ "url" $url) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* Explains how requests reach the leader. (dict "context" CONTEXT "url" URL_OF_THE_SERVICE) */}}
+{{- define "redleader.leaderServiceNote" -}}
+  {{- $context := .context -}}
+  {{- $service := include "redleader.hostName" $context -}}
+  {{- $command := include "redleader.execArguments" $context -}}
+  {{- if and (include "redleader.onlyLeaderReady" $context) ($context.Values.service.spec).publishNotReadyAddresses -}}
+WARNING: Every replica gets the requests to {{ .url }}.
+With service.spec.publishNotReadyAddresses, the Service includes the standbys: remove that value, or use mode `label`.
+  {{- else -}}
+Requests to the leader go to {{ .url }}.
+  {{- end }}
 To hand over leadership (svc/ selects the leader's pod):
-  kubectl -n {{ $namespace }} exec svc/{{ $service }} {{ include "redleader.execArguments" $ }} resign
-    {{- if $.Values.proxy.enabled }}
-{{ include "redleader.withProxyNote" $ }}
-    {{- else }}
-{{ include "redleader.withoutProxyNote" $ }}
-    {{- end }}
+  kubectl -n {{ $context.Release.Namespace }} exec svc/{{ $service }} {{ $command }} resign
+  {{- if $context.Values.proxy.enabled }}
+{{ include "redleader.withProxyNote" $context }}
+  {{- else }}
+{{ include "redleader.withoutProxyNote" $context }}
   {{- end }}
 {{- end -}}
 

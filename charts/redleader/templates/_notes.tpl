@@ -1,6 +1,6 @@
 {{/* Parts of NOTES.txt that need a calculation. _note_sections.tpl has the longer texts. */}}
 
-{{/* Returns the argument of `kubectl exec` that selects the leader's pod in a release without a Service. */}}
+{{/* Returns the argument of `kubectl exec` that selects the leader's pod if no Service does. */}}
 {{- define "redleader.leaderPod" -}}
   {{- if include "redleader.publishesLabel" . -}}
     {{- $selector := list "redleader.dev/role=leader" -}}

@@ -1,11 +1,15 @@
 {{/* The Service's selector, with which a leader that gets no traffic hands over. */}}
 
-{{/* True if the replicas could tell from their pods whether the leader is in the Service. */}}
+{{/*
+True if the replicas could tell from their pods whether the leader is in the Service. In mode `all` that does not
+matter, because the leader's work needs no traffic.
+*/}}
 {{- define "redleader.canCheckService" -}}
   {{- $hasService := include "redleader.ports" . | fromJsonArray -}}
   {{- $needsReady := not (.Values.service.spec).publishNotReadyAddresses -}}
   {{- $hasFlag := not (include "redleader.isImageBefore" (dict "context" . "minor" 9)) -}}
-  {{- if and $hasService $needsReady $hasFlag (include "redleader.detect" .) -}}
+  {{- $needsTraffic := include "redleader.routesToLeader" . -}}
+  {{- if and $hasService $needsReady $hasFlag $needsTraffic (include "redleader.detect" .) -}}
     true
   {{- end -}}
 {{- end -}}

@@ -1,5 +1,7 @@
 {{- $running := include "redleader.running" . | fromJson -}}
-{{- $switchesToLabel := and (eq (include "redleader.mode" .) "label") (ne (toString $running.mode) "label") -}}
+{{- /* The hook finds the leader as the only Ready pod. Pods in mode `all` must publish their label themselves. */ -}}
+{{- $mayRunGated := has ($running.mode | default "") (list "" "readiness" "gate") -}}
+{{- $switchesToLabel := and (eq (include "redleader.mode" .) "label") $mayRunGated -}}
 {{- $isNeeded := and $switchesToLabel (include "redleader.ports" . | fromJsonArray) -}}
 {{- /* The admission policy forbids the pods' own service account to give another pod the leader role. */}}
 {{- $isForbidden := and .Values.admissionPolicy.enabled (not .Values.serviceAccount.create) -}}

@@ -6,7 +6,9 @@
     "labels" $.Values.service.labels
     "annotations" $.Values.service.annotations }}
 
-  {{- if $.Values.proxy.enabled }}
+  {{- if include "redleader.servesOnAll" $ }}
+# Connections go to every Ready replica, whether or not it leads.
+  {{- else if $.Values.proxy.enabled }}
 # New connections go to the leader's proxy port. A former leader forwards the requests that still reach it.
   {{- else }}
 # New connections go to the leader. Open connections stay with a former leader until the app closes them.

@@ -7,14 +7,12 @@ The library cannot read your templates, so this tells it about your names, your 
   {{- $_ := set $values "fullnameOverride" (include "my-app.fullname" .) -}}
   {{- $_ := set $values "serviceAccount" (pick .Values.serviceAccount "create" "name" "annotations") -}}
 
-  {{- $app := pick .Values "resources" "startupProbe" "readinessProbe" "livenessProbe" -}}
+  {{- $app := pick .Values "resources" "startupProbe" "readinessProbe" "livenessProbe" "lifecycle" -}}
   {{- $_ := set $app "image" .Values.image.repository -}}
   {{- $_ := set $app "ports" (list (dict "name" "http" "port" .Values.service.port "proxy" "http")) -}}
   {{- $_ := set $values "app" $app -}}
 
-  {{- /* The label lets a replica read its pod. */ -}}
-  {{- $_ := set $values "publish" (merge (dict "label" true) ($values.publish | default dict)) -}}
-  {{- $_ := required "set redleader.mode to label or readiness" $values.mode -}}
+  {{- $_ := required "set redleader.mode to label, readiness or all" $values.mode -}}
 
   {{- $labels := include "my-app.selectorLabels" . | fromYaml -}}
   {{- $_ := set . "SelectorLabels" $labels -}}
@@ -22,11 +20,17 @@ The library cannot read your templates, so this tells it about your names, your 
   {{- /* This applies the defaults and normalizes spellings, so read .Values only from here on. */ -}}
   {{- include "redleader.values" . -}}
 
-  {{- /* With the Service's selector, a leader that gets no traffic hands over. That needs app detection. */ -}}
-  {{- if .Values.appReady.detect -}}
-    {{- $selectsRole := eq .Values.mode "label" -}}
-    {{- $selector := include "redleader.serviceSelectorEnv" (dict "labels" $labels "selectsRole" $selectsRole) -}}
-    {{- $_ := set .Values "extraEnv" (concat (fromYamlArray $selector) (.Values.extraEnv | default list)) -}}
+  {{- /*
+  A leader that gets no traffic hands over, unless every replica serves. That needs app detection, the Service's
+  selector, and the label, which lets a replica read its pod.
+  */ -}}
+  {{- if not (include "redleader.servesOnAll" .) -}}
+    {{- $_ := set .Values.publish "label" true -}}
+    {{- if .Values.appReady.detect -}}
+      {{- $selectsRole := eq .Values.mode "label" -}}
+      {{- $selector := include "redleader.serviceSelectorEnv" (dict "labels" $labels "selectsRole" $selectsRole) -}}
+      {{- $_ := set .Values "extraEnv" (concat (fromYamlArray $selector) (.Values.extraEnv | default list)) -}}
+    {{- end -}}
   {{- end -}}
 
   {{- include "redleader.checks" . -}}
