@@ -93,9 +93,9 @@ impl Stage {
 
     /// Returns the number of cases that run at once.
     const fn concurrency(self) -> usize {
-        // Each of these cases needs an idle host, or it removes the same Kubernetes node or starts the same controller,
-        // and would do so while another still places its pods.
-        if matches!(self, Self::Idle | Self::Reboot | Self::Policies) { 1 } else { MAX_CONCURRENT }
+        // Each of these cases needs an idle host, or it stops the API server, removes the same Kubernetes node or starts
+        // the same controller, and would do so while another still places its pods.
+        if matches!(self, Self::Idle | Self::Api | Self::Reboot | Self::Policies) { 1 } else { MAX_CONCURRENT }
     }
 }
 

@@ -22,6 +22,7 @@ mod install;
 mod kept_connections;
 mod kinds;
 pub mod lease;
+mod mode_all;
 mod monitoring_charts;
 mod network;
 mod nodes;
@@ -60,6 +61,7 @@ use crate::case::Case;
 pub fn all() -> Vec<Case> {
     [
         upgrades::CASES,
+        mode_all::CASES,
         argocd::CASES,
         delivery::CASES,
         dead_watch::CASES,

@@ -12,12 +12,15 @@
 //!
 //! As a second container, it uses the address LISTEN. `/set/crashed` creates the file CRASH_FILE, and makes it
 //! exit now and at each restart.
+//!
+//! With TICKS set, it also does background work that follows the leader, as in docs/guides/singleton-work.md. It logs
+//! each tick like a server in tests/programs/apps, and `/last-tick` returns the time at which the last one started.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 const SIGTERM: i32 = 15;
 
@@ -42,6 +45,9 @@ static IS_WARMING_UP: AtomicBool = AtomicBool::new(false);
 
 /// True while redleader reports that this replica leads.
 static LEADS: AtomicBool = AtomicBool::new(false);
+
+/// The start of the last tick, in microseconds of the wall clock.
+static LAST_TICK: AtomicU64 = AtomicU64::new(0);
 
 /// Connections that only a leader keeps open.
 static LEADER_ONLY: Mutex<Vec<Weak<TcpStream>>> = Mutex::new(Vec::new());
@@ -75,6 +81,10 @@ fn main() {
     let address = std::env::var("LISTEN").unwrap_or_else(|_| "0.0.0.0:8080".to_owned());
     let listener = TcpListener::bind(address).expect("the port is free");
     std::thread::spawn(follow);
+    if std::env::var("TICKS").is_ok() {
+        let name = name.clone();
+        std::thread::spawn(move || tick(&name));
+    }
     for connection in listener.incoming().flatten() {
         let name = name.clone();
         std::thread::spawn(move || serve(connection, &name));
@@ -127,7 +137,9 @@ fn serve(connection: TcpStream, name: &str) -> Option<()> {
         let closes = wants_close || is_leader_only && !LEADS.load(Ordering::SeqCst);
         let word = if closes { "close" } else { "keep-alive" };
         let head = format!("HTTP/1.1 {status}\r\nConnection: {word}\r\nContent-Type: text/plain\r\n");
-        (&*connection).write_all(format!("{head}Content-Length: {}\r\n\r\n{name}", name.len()).as_bytes()).ok()?;
+        let last_tick = LAST_TICK.load(Ordering::SeqCst).to_string();
+        let body = if request.contains(" /last-tick ") { &last_tick } else { name };
+        (&*connection).write_all(format!("{head}Content-Length: {}\r\n\r\n{body}", body.len()).as_bytes()).ok()?;
         if closes {
             return Some(());
         }
@@ -195,4 +207,43 @@ fn change(leads: bool) {
             let _ = connection.shutdown(Shutdown::Read);
         }
     }
+}
+
+/// Works for 200 ms at a time while this replica leads. The pause is short, so that a second worker would overlap.
+fn tick(name: &str) {
+    let url = std::env::var("REDLEADER_URL").expect("the app has a sidecar");
+    loop {
+        std::thread::sleep(Duration::from_millis(50));
+        if IS_HUNG.load(Ordering::SeqCst) {
+            continue;
+        }
+
+        let asked = wall_micros();
+        let Some(token) = token_for_a_second(url.trim_start_matches("http://")) else { continue };
+
+        let started = wall_micros();
+        println!("start {name}-{asked} {token} {started}");
+        std::thread::sleep(Duration::from_millis(200));
+        println!("end {name}-{asked} {token} {}", wall_micros());
+        LAST_TICK.store(started, Ordering::SeqCst);
+    }
+}
+
+/// Returns the fencing token if this replica leads for another second.
+fn token_for_a_second(sidecar: &str) -> Option<u64> {
+    let mut stream = TcpStream::connect(sidecar).ok()?;
+    let mut response = String::new();
+    stream.write_all(b"GET /leader?for=1s HTTP/1.0\r\n\r\n").ok()?;
+    stream.read_to_string(&mut response).ok()?;
+
+    let number = |field: &str| {
+        let (_, rest) = response.split_once(&format!("\"{field}\":"))?;
+        rest.split([',', '}']).next()?.parse::<u64>().ok()
+    };
+    let leads = response.contains("\"leading\":true") && number("validForMs")? >= 1000;
+    if leads { number("token") } else { None }
+}
+
+fn wall_micros() -> u64 {
+    UNIX_EPOCH.elapsed().expect("the clock is set").as_micros() as u64
 }

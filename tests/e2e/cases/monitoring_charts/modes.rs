@@ -13,7 +13,8 @@ use test_support::wait::eventually;
 use test_support::{ReplicaOptions, Servers};
 
 const NAMESPACE: &str = "chart-scrape";
-const RELEASES: [(&str, &str); 7] = [
+const RELEASES: [(&str, &str); 8] = [
+    ("all", "mode=all"),
     ("alone", "app.image=,app.port=null"),
     ("gate", "mode=gate"),
     ("label", "mode=label"),

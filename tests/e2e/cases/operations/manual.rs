@@ -7,9 +7,19 @@ use test_support::tutorial::Step;
 
 /// Returns the first block of commands under a heading of a page in `docs`.
 pub fn commands(page: &str, heading: &str) -> String {
+    Step::all(&text_after(page, heading)).remove(0).commands
+}
+
+/// Returns the first block of YAML under a heading of a page in `docs`.
+pub fn yaml(page: &str, heading: &str) -> String {
+    let text = text_after(page, heading);
+    text.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the section has YAML").to_owned()
+}
+
+fn text_after(page: &str, heading: &str) -> String {
     let text = std::fs::read_to_string(package().join("docs").join(page)).expect("the page exists");
     let (_, section) = text.split_once(&format!("# {heading}\n")).expect("the page has the heading");
-    Step::all(section).remove(0).commands
+    section.to_owned()
 }
 
 /// Runs commands for the release `my-app` on this release, and returns their output.
