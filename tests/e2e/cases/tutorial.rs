@@ -1,4 +1,4 @@
-//! Runs the commands of the README, the Kubernetes tutorial and the GitOps guide, as a reader would paste them.
+//! Runs the commands of the README, the Kubernetes tutorial and three guides, as a reader would paste them.
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -23,24 +23,34 @@ pub const CASES: &[Case] = &[
 
 const README: &str = include_str!("../../../README.md");
 const PAGE: &str = include_str!("../../../docs/getting-started/kubernetes.md");
+const MODES_GUIDE: &str = include_str!("../../../docs/guides/modes.md");
+const MONITORING_GUIDE: &str = include_str!("../../../docs/guides/monitoring.md");
 const GITOPS_GUIDE: &str = include_str!("../../../docs/guides/gitops.md");
 
-fn readme_section(title: &str) -> &'static str {
-    let (_, rest) = README.split_once(&format!("\n## {title}\n")).expect("the README has the section");
-    let (section, _) = rest.split_once("\n## ").expect("another section follows");
-    section
+/// Returns the text under a heading, up to the next heading of any level.
+fn section_of(page: &'static str, title: &str) -> &'static str {
+    let (_, rest) = page.split_once(&format!("## {title}\n")).unwrap_or_else(|| panic!("no heading {title}"));
+    rest.split_once("\n##").map_or(rest, |(section, _)| section)
+}
+
+/// Returns the README's install, and the step that lists its pods.
+fn readme_steps() -> [Step; 2] {
+    let steps = Step::all(section_of(README, "Run on Kubernetes"));
+    let [mut install, list]: [Step; 2] = steps.try_into().expect("the section has two blocks of commands");
+
+    // The test cluster has its images already. The chart's default tag is the package's version.
+    let image = concat!("registry.example/redleader:", env!("CARGO_PKG_VERSION"));
+    let build = format!("docker build --platform linux/amd64 -t {image} . && docker push {image}\n");
+    install.commands = install.commands.strip_prefix(&build).expect("the README first builds the image").to_owned();
+    [install, list]
 }
 
 fn follow_the_default_install(cluster: &Cluster) {
     let mut shell = Shell::new(cluster, "readme-default");
-    let steps = Step::all(readme_section("Run on Kubernetes"));
+    let checks = Step::all(section_of(MONITORING_GUIDE, "Checking a sidecar"));
+    assert!(!checks.is_empty(), "the monitoring guide has commands that check a sidecar");
 
-    // The test cluster has its images already. The chart's default tag is the package's version.
-    let (build, steps) = steps.split_first().expect("the section has commands");
-    let image = concat!("registry.example/redleader:", env!("CARGO_PKG_VERSION"));
-    assert_eq!(build.commands, format!("docker build --platform linux/amd64 -t {image} . && docker push {image}\n"));
-
-    for step in steps {
+    for step in readme_steps().iter().chain(&checks) {
         shell.run(step);
     }
     shell.release.wait_serving(&shell.release.service_named("my-app-redleader"));
@@ -49,11 +59,17 @@ fn follow_the_default_install(cluster: &Cluster) {
 
 fn follow_the_gated_install(cluster: &Cluster) {
     let mut shell = Shell::new(cluster, "readme");
-    let section = readme_section("Readiness-gated pods");
+    let section = section_of(README, "Gate pods on readiness");
     let values = section.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the section has values");
     let saved = shell.directory.write("gated.yaml", values);
 
-    for step in Step::all(&section.replace("gated.yaml", &saved.to_string_lossy())) {
+    // The README tells the reader to add a flag to its install, and the guide spells out the result.
+    let [install, _] = readme_steps();
+    let gated = format!("{} --values gated.yaml\n", install.commands.trim_end());
+    let guide = section_of(MODES_GUIDE, "Installing gated pods");
+    assert_eq!(Step::all(guide)[0].commands, gated, "the guide's install is the README's with the gated values");
+
+    for step in Step::all(&guide.replace("gated.yaml", &saved.to_string_lossy())) {
         shell.run(&step);
     }
     shell.wait_until_only_the_leader_is_ready();
@@ -61,9 +77,10 @@ fn follow_the_gated_install(cluster: &Cluster) {
     // The README installs the monitoring chart in the namespace of kube-prometheus-stack.
     cluster.namespace("monitoring");
     let _crds = OperatorCrds::install(cluster);
-    for step in Step::all(readme_section("Install the dashboards")) {
-        shell.run(&step);
-    }
+    let dashboards = Step::all(section_of(README, "Install the dashboards")).remove(0);
+    let in_guide = Step::all(section_of(MONITORING_GUIDE, "Installing the monitoring chart")).remove(0);
+    assert_eq!(in_guide.commands, dashboards.commands, "the monitoring guide has the README's command");
+    shell.run(&dashboards);
     let prometheus = operator::start_prometheus(cluster, "monitoring", "readme");
     eventually("the standbys are scraped too", LONG, || prometheus.value("sum(up)").filter(|up| *up == 3.0));
     operator::check_overview(&prometheus, "readme", "redleader:readme/my-app-redleader", &shell.release.settle(3));
