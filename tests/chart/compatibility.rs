@@ -6,6 +6,8 @@ use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::process::Command;
 
+use test_support::TempDir;
+
 pub(crate) const MAIN: &str = "charts/redleader";
 pub(crate) const INJECTOR: &str = "charts/redleader-injector";
 pub(crate) const OWN: &str = "tests/fixtures/own-chart";
@@ -23,6 +25,14 @@ pub(crate) fn helm() -> Command {
         std::env::var_os("REDLEADER_KUBE").map_or_else(|| test_support::cache().join("kube/bin"), PathBuf::from);
     let installed = tools.join("helm");
     Command::new(if installed.exists() { installed } else { PathBuf::from("helm") })
+}
+
+/// Returns a copy of the main chart with one more template.
+pub(crate) fn main_chart_with(name: &str, template: &str) -> TempDir {
+    let chart = TempDir::new();
+    assert!(Command::new("cp").args(["-r", &format!("{MAIN}/.")]).arg(chart.path()).status().unwrap().success());
+    chart.write(&format!("templates/{name}"), template);
+    chart
 }
 
 /// Renders a chart with lists of values in the form of `--set`.

@@ -1,9 +1,6 @@
 //! The annotations of the chart's hooks.
 
-use std::process::Command;
-
-use crate::compatibility::{MAIN, render};
-use test_support::TempDir;
+use crate::compatibility::{main_chart_with, render};
 
 /// Renders a hook's metadata as a Helm with the given Git commit does, because no flag overrides that capability.
 const PROBE: &str = r#"
@@ -18,9 +15,7 @@ metadata:
 #[test]
 #[ignore = "needs Helm"]
 fn only_helms_command_is_asked_to_print_the_log_of_a_failed_hook() {
-    let chart = TempDir::new();
-    assert!(Command::new("cp").args(["-r", &format!("{MAIN}/.")]).arg(chart.path()).status().unwrap().success());
-    chart.write("templates/probe.yaml", PROBE);
+    let chart = main_chart_with("probe.yaml", PROBE);
 
     for (commit, is_annotated) in [("3e5ed4b", true), ("", false)] {
         let values = format!("app.image=web,podAnnotations.commit={commit}");

@@ -21,6 +21,7 @@ mod services;
 mod termination;
 mod value_rules;
 mod values;
+mod variables;
 
 use values::Chart;
 

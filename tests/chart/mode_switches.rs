@@ -3,13 +3,10 @@
 //! Helm's `lookup` finds nothing without an API server, so a copy of the chart gets the running Deployment from a
 //! stand-in for that one template. The cluster case `all-from-label` has the real lookup, and an unfinished rollout.
 
-use std::process::Command;
-
 use serde_json::{Value, json};
 
-use crate::compatibility::{MAIN, render, render_lines};
+use crate::compatibility::{MAIN, main_chart_with, render, render_lines};
 use crate::handover::object;
-use test_support::TempDir;
 
 const APP: &str = "app.image=web,app.port=8080";
 const WRAPPER: &str = "wrap.enabled=true,app.command={a}";
@@ -26,11 +23,9 @@ fn running(values: &str) -> Value {
 
 /// Renders the upgrade of a running Deployment to these values.
 fn upgrade(running: &Value, values: &str) -> Result<String, String> {
-    let chart = TempDir::new();
-    assert!(Command::new("cp").args(["-r", &format!("{MAIN}/.")]).arg(chart.path()).status().unwrap().success());
-
     let found = json!({"workload": running});
-    chart.write("templates/_found.tpl", &format!(r#"{{{{- define "redleader.findRunning" }}}}{found}{{{{ end }}}}"#));
+    let template = format!(r#"{{{{- define "redleader.findRunning" }}}}{found}{{{{ end }}}}"#);
+    let chart = main_chart_with("_found.tpl", &template);
     render(chart.path().to_str().unwrap(), &[APP, values])
 }
 
