@@ -390,9 +390,9 @@ clockMargin: 10%
 renewEvery: ""
 # Timeout of a request to one Redis node. Defaults to ttl/20, or ttl/5 on a Lease.
 nodeTimeout: ""
-# Time before the deadline at which work must stop if extends fail. Defaults to 3s, in which a working kubelet marks the
-# pod unready. It defaults to ttl/8 in mode `all`, for a wrapped app without a port, and in mode `label` if the TTL is at
-# most 5.5s, or 10s on a Lease.
+# If extends fail, the leader steps down this long before its deadline. Defaults to 3s, so that its pod leaves the Service
+# in time. It defaults to ttl/8 in mode `all`, and for a wrapped app without a port. So it does in mode `label` if the TTL
+# is too short for 3s: see docs/reference/chart.md.
 grace: ""
 # Time for which a Redis node cannot vote after it restarts or is new to the lock. Defaults to ttl x (1 + clockMargin).
 quarantine: ""
@@ -503,7 +503,8 @@ podAnnotations: {}
 # Extra containers in the replicas' pods. A terminating leader keeps the lock until all of them have stopped, so each must
 # stop at SIGTERM. A helper, such as a log tailer, belongs in `initContainers` with `restartPolicy: Always`.
 extraContainers: []
-# Init containers, which run before redleader starts.
+# Init containers, which run before redleader starts. One with `restartPolicy: Always` keeps running as a native sidecar,
+# and stops after the lock is released.
 initContainers: []
 # Extra volumes of the replicas' pods.
 volumes: []

@@ -228,3 +228,75 @@ fn a_null_secret_mounts_no_volume() {
     let manifest = render(MAIN, &[APP, "redis.addresses={a},redis.existingSecret=own"]).unwrap();
     assert!(manifest.contains(r#"secretName: "own""#), "{manifest}");
 }
+
+#[test]
+#[ignore = "needs Helm"]
+fn three_or_more_redis_pods_are_ready_late_enough_for_a_slow_service() {
+    // A quarantine and an extend interval take 10.8 s with the default TTL.
+    for (values, seconds) in [
+        ("nodes.count=1", 11),
+        ("nodes.count=2", 11),
+        ("nodes.count=3", 11 + 12),
+        ("nodes.count=5,nodes.persistence.enabled=true", 11 + 12),
+        ("ttl=20s", 27 + 12),
+    ] {
+        let manifest = render(MAIN, &[APP, values]).unwrap();
+        let probe = format!("tcpSocket: {{port: redis}} initialDelaySeconds: {seconds} ");
+        assert!(manifest.contains(&probe), "{values}: {manifest}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_notes_warn_of_ordinary_containers_that_delay_the_release_of_the_lock() {
+    const OUTAGE: Option<&str> = Some("causes an outage for 30 s in each rollout");
+    const PAUSE: Option<&str> = Some("pauses the background work for 30 s in each rollout");
+
+    let helper = json!([{"name": "tail", "image": "b"}]);
+    let native = json!([{"name": "tail", "image": "b", "restartPolicy": "Always"}]);
+    let no_app = json!({"image": "", "command": [], "port": null, "ports": []});
+    let sidecar = json!({"wrap": {"enabled": false}, "extraContainers": helper});
+
+    for (values, expected) in [
+        (json!({}), OUTAGE),
+        (json!({"mode": "gate"}), OUTAGE),
+        (json!({"terminationGracePeriodSeconds": 90}), Some("causes an outage for 90 s")),
+        (json!({"mode": "all"}), PAUSE),
+        (json!({"app": {"port": null, "ports": []}}), PAUSE),
+        (json!({"proxy": {"enabled": true}}), None),
+        (json!({"wrap": {"enabled": true}}), None),
+        (json!({"app": no_app}), None),
+        (json!({"extraContainers": [], "initContainers": native}), None),
+    ] {
+        let output = probes::render(MAIN, &[&sidecar, &values]).unwrap();
+        assert_eq!(output.contains("until its extraContainers have stopped"), expected.is_some(), "{values}");
+        assert!(output.contains(expected.unwrap_or_default()), "{values}: {output}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_notes_warn_of_a_startup_probe_only_where_it_replaces_the_check_of_the_port() {
+    let probe = json!({"httpGet": {"port": 8080}});
+    let sidecar = json!({"wrap": {"enabled": false}, "app": {"startupProbe": probe}});
+
+    for (values, warns) in [
+        (json!({}), true),
+        (json!({"mode": "gate"}), true),
+        (json!({"mode": "readiness", "publish": {"label": true}}), true),
+        (json!({"mode": "all", "publish": {"label": true}}), true),
+        // These sidecars run the probe themselves, and check the port too.
+        (json!({"mode": "readiness"}), false),
+        (json!({"mode": "all"}), false),
+        (json!({"app": {"readinessProbe": probe}}), false),
+        (json!({"app": {"startupProbe": null}}), false),
+        (json!({"app": {"port": null, "ports": []}}), false),
+        (json!({"appReady": {"detect": false}}), false),
+        (json!({"appReady": {"check": "http://127.0.0.1:8080/"}}), false),
+        (json!({"proxy": {"enabled": true}}), false),
+        (json!({"wrap": {"enabled": true}}), false),
+    ] {
+        let output = probes::render(MAIN, &[&sidecar, &values]).unwrap();
+        assert_eq!(output.contains("app.startupProbe replaces the check of the app's port"), warns, "{values}");
+    }
+}

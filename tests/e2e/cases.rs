@@ -15,6 +15,7 @@ mod events;
 mod failed_installs;
 mod from_last_release;
 mod gated;
+mod helpers;
 mod image;
 mod inject;
 mod injector;
@@ -41,6 +42,7 @@ mod recipes;
 mod rendering;
 mod route_rendering;
 mod sidecar_restarts;
+mod slow_routing;
 mod slow_start;
 mod standard_alerts;
 mod start_order;
@@ -88,6 +90,8 @@ pub fn all() -> Vec<Case> {
         kept_connections::CASES,
         deletions::CASES,
         downtimes::CASES,
+        helpers::CASES,
+        slow_routing::CASES,
         dns::CASES,
         standard_alerts::CASES,
         start_order::CASES,

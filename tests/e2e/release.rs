@@ -1,6 +1,7 @@
 //! A Helm release of the chart, with operations and queries on it.
 
 use std::ffi::OsStr;
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::caller::call;
+use crate::caller::{TIMEOUT, call};
 use crate::cluster::{Cluster, IMAGE, NODE, WEB, feed, must_succeed, package};
 use crate::pod::{self, address, condition, name, report, signal, slow_report, wait_for_process};
 use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
@@ -209,7 +210,8 @@ impl<'a> Release<'a> {
     #[track_caller]
     pub fn nodes_rolled_out(&self) {
         let path = format!("/apis/apps/v1/namespaces/{0}/statefulsets/{0}-nodes", self.name);
-        eventually("all Redis nodes run the target version", LONG, || {
+        // Each of three pods needs 23 s to become Ready, after its start.
+        eventually("all Redis nodes run the target version", 2 * LONG, || {
             let set = self.cluster.get(&path)?;
             let status = &set["status"];
             let is_observed = status["observedGeneration"] == set["metadata"]["generation"];
@@ -271,6 +273,16 @@ impl<'a> Release<'a> {
     /// Returns the IP addresses of the Redis pods.
     pub fn node_addresses(&self) -> Vec<String> {
         self.pods_of("node").iter().map(|node| address(node).to_owned()).collect()
+    }
+
+    /// Waits until at least this many Redis pods accept connections, which is long before they are Ready.
+    #[track_caller]
+    pub fn wait_until_nodes_listen(&self, count: usize) {
+        let listens = |node: &&Value| {
+            let address = node["status"]["podIP"].as_str().and_then(|ip| format!("{ip}:6379").parse().ok());
+            address.is_some_and(|address| TcpStream::connect_timeout(&address, TIMEOUT).is_ok())
+        };
+        wait_until("the Redis nodes listen", LONG, || self.pods_of("node").iter().filter(listens).count() >= count);
     }
 
     /// Returns the number of Ready Redis pods.

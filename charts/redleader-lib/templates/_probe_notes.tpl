@@ -1,7 +1,7 @@
 {{/* Returns text for NOTES.txt on the parts of the app's probes that have no effect, or another one. */}}
 {{- define "redleader.probeNotes" -}}
   {{- include "redleader.values" . -}}
-  {{- $notes := list (include "redleader.sidecarProbeNote" .) -}}
+  {{- $notes := list (include "redleader.sidecarProbeNote" .) (include "redleader.loneStartupProbeNote" .) -}}
   {{- range $key, $probe := pick .Values.app "livenessProbe" "readinessProbe" "startupProbe" -}}
     {{- if and $.Values.wrap.enabled $probe -}}
       {{- $note := include "redleader.unusedProbeNote" (dict "context" $ "key" $key) -}}
@@ -16,6 +16,21 @@
     {{- end -}}
   {{- end -}}
   {{- compact $notes | join "\n" -}}
+{{- end -}}
+
+{{/*
+Returns a warning if a startup probe hides a closed port. A sidecar that reads its pod takes a probed container's
+readiness in place of its port, and a startup probe never fails again. The proxy and a health check notice the failure.
+*/}}
+{{- define "redleader.loneStartupProbeNote" -}}
+  {{- $app := .Values.app -}}
+  {{- $isAlone := and $app.startupProbe (not $app.readinessProbe) -}}
+  {{- $detectsPort := not (has (include "redleader.detect" .) (list "" "on")) -}}
+  {{- $hasOtherCheck := or .Values.wrap.enabled .Values.proxy.enabled .Values.appReady.check -}}
+  {{- if and $isAlone $detectsPort (include "redleader.readsPod" .) (not $hasOtherCheck) -}}
+WARNING: app.startupProbe replaces the check of the app's port, so a leader whose app closes that port keeps the lock.
+Add app.readinessProbe: see docs/guides/app-failures.md#limits-of-detection.
+  {{- end -}}
 {{- end -}}
 
 {{/* Returns the reason why the wrapper does not run a probe, if there is one. (dict "context" CONTEXT "key" KEY) */}}

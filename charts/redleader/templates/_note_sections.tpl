@@ -136,6 +136,25 @@ The release keeps this mode. With `--set mode=label` all replicas are Ready, and
   {{- end }}
 {{- end -}}
 
+{{/*
+Warns that an ordinary container can delay a handover. The kubelet stops the sidecar, which releases the lock, only after
+all of them. The proxy hands over first, and the wrapper stops together with them.
+*/}}
+{{- define "redleader.extraContainersNote" -}}
+  {{- $releasesEarlier := or .Values.proxy.enabled .Values.wrap.enabled -}}
+  {{- if and .Values.extraContainers .Values.app.image (not $releasesEarlier) -}}
+    {{- $cost := "pauses the background work" -}}
+    {{- if and (include "redleader.ports" . | fromJsonArray) (include "redleader.routesToLeader" .) -}}
+      {{- $cost = "causes an outage" -}}
+    {{- end -}}
+    {{- $period := include "redleader.terminationGracePeriodSeconds" . -}}
+WARNING: A terminating leader keeps the lock until its extraContainers have stopped.
+One that ignores SIGTERM, such as `tail -F` or `sleep`, {{ $cost }} for {{ $period }} s in each rollout.
+Move a helper to initContainers, with `restartPolicy: Always`. A container that does the singleton work must stop at
+SIGTERM: see docs/guides/operations.md#apps-that-stop-slowly.
+  {{- end -}}
+{{- end -}}
+
 {{/* Names the outages that a Lease, a single Redis node or an even number of them does not tolerate. */}}
 {{- define "redleader.backendNote" -}}
   {{- $count := len (splitList "," (include "redleader.list" .)) }}

@@ -3,9 +3,19 @@
   {{- $name := include "redleader.nodesName" . }}
   {{- $selector := include "redleader.nodeSelectorLabels" . | fromYaml }}
 
-  {{- /* With fewer than three Redis nodes, an eviction would end the leadership. */}}
+  {{- /* With fewer than three Redis nodes, a restart or an eviction ends the leadership. */}}
+  {{- $toleratesRestart := ge (int .Values.nodes.count) 3 }}
+
+  {{- /*
+  A Redis node's quarantine begins only once its Service routes to the new pod. That takes up to kube-proxy's sync
+  period, which is 10 s on some managed clusters, and the replicas then have to reconnect. minReadySeconds would not
+  protect a drain, because a PodDisruptionBudget counts Ready pods.
+  */}}
+  {{- $routingSeconds := ternary 12 0 $toleratesRestart }}
+  {{- $secondsToReady := include "redleader.secondsToVote" . | int64 | add $routingSeconds }}
+
   {{- $podAnnotations := dict }}
-  {{- if and (not .Values.nodes.persistence.enabled) (ge (int .Values.nodes.count) 3) }}
+  {{- if and (not .Values.nodes.persistence.enabled) $toleratesRestart }}
     {{- $podAnnotations = include "redleader.safeToEvict"
       (dict "context" . "values" .Values.nodes "volumes" (list "data")) | fromYaml }}
   {{- end }}
@@ -52,11 +62,11 @@ spec:
               valueFrom:
                 secretKeyRef: {name: {{ include "redleader.passwordSecret" . | quote }}, key: password}
           ports: [{name: redis, containerPort: 6379}]
-          # A node becomes Ready once it can vote, so the PodDisruptionBudget protects the other nodes until then.
+          # A node becomes Ready only after it can vote, so the PodDisruptionBudget protects the other nodes until then.
           # Replicas can connect to it earlier.
           readinessProbe:
             tcpSocket: {port: redis}
-            initialDelaySeconds: {{ include "redleader.secondsToVote" . }}
+            initialDelaySeconds: {{ $secondsToReady }}
             periodSeconds: 1
           {{- with .Values.nodes.securityContext }}
           securityContext: {{- toYaml . | nindent 12 }}

@@ -12,7 +12,7 @@ use crate::caller::{Answer, CallLog, Caller, LATE_ANSWER_MILLIS};
 use crate::case::{Case, Stage, reduced_in_ci};
 use crate::cluster::{Cluster, IMAGE, must_succeed};
 use crate::pod;
-use crate::release::{LONG, Release, chart};
+use crate::release::{LONG, ONE_NODE, Release, chart};
 use crate::released::{chart_of, tag};
 use crate::witness::Witness;
 use test_support::figures::figure;
@@ -107,6 +107,10 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
     } else if has_nodes {
         release.values.extend(USUAL.map(str::to_owned));
     }
+    if setup.name == "wrap" && scale() == Scale::Ci {
+        // The setup `label` has the restart of three Redis pods, which takes more than a minute in each direction.
+        release.values.push(ONE_NODE.to_owned());
+    }
     let witness = Witness::start(cluster, &name, setup.container);
     must_succeed("helm install", release.put("install", old, &[]));
     release.settle(3);
@@ -117,7 +121,7 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
     for (to, chart, image) in [("to this version", chart(), IMAGE), ("back", old.to_owned(), old_image.as_str())] {
         release.values.push(tag(image));
         // A leader of 0.2.0 can lose the lock without notice while the Redis nodes are replaced, and gets requests until
-        // its next probe: see docs/guides/upgrading.md. The logs must still show one leader at a time.
+        // its next probe: see CHANGELOG.md. The logs must still show one leader at a time.
         let start_caller = |address: &str| {
             if image == Released::oldest().image() {
                 Caller::excusing_all_but(address, release.all_pods().iter().map(pod::name).collect())

@@ -19,7 +19,7 @@ use crate::release::{LONG, Release, dry_run, render};
 use crate::witness::Witness;
 use crate::workload::Workload;
 use test_support::Account;
-use test_support::wait::{eventually, wait_until};
+use test_support::wait::eventually;
 use test_support::{Scale, scale};
 
 pub const CASES: &[Case] = &[
@@ -39,7 +39,7 @@ pub const CASES: &[Case] = &[
 fn unmodified_chart(cluster: &Cluster) {
     let bench = Bench::new(cluster, "injector", &["nodes.count=3"]);
     let release = &bench.release;
-    wait_until("the Redis nodes are Ready", LONG, || release.nodes_ready() == 3);
+    release.wait_until_nodes_listen(3);
     let (nodes, password) = (release.node_addresses(), release.password());
     let user = documented("ACL SETUSER").replace("shop", &release.name).replace("PASSWORD", &password);
     nodes.iter().for_each(|node| send_command(node, &password, &user));
@@ -94,7 +94,7 @@ fn limits(cluster: &Cluster) {
     cluster.namespace(GUARDED);
     let release = &bench.release;
     let witness = Witness::start(cluster, &release.name, "redleader");
-    wait_until("the Redis nodes are Ready", LONG, || release.nodes_ready() == 3);
+    release.wait_until_nodes_listen(3);
     changes::foreign_policy(cluster);
     changes::assert_patches_denied(release, "failed and good install", || {
         changes::failed_installs(release);

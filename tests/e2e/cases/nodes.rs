@@ -13,7 +13,7 @@ pub const CASES: &[Case] = &[
     Case::new(
         "redis-all-down",
         all_down,
-        "without Redis nodes no pod is Ready or restarts; a leader is elected within a quarantine of their return",
+        "without Redis nodes no pod is Ready or restarts; a leader is elected by the time that they are Ready again",
     ),
     Case::new(
         "redis-rollout",
@@ -37,13 +37,13 @@ fn all_down(cluster: &Cluster) {
         release.ready().is_empty() && release.restarts() == restarts
     });
     scale(&release, 3);
-    wait_until("the nodes are Ready", LONG, || release.nodes_ready() == 3);
+    release.wait_until_nodes_listen(3);
     let began = boot_ms();
     eventually("a leader is elected", LONG, || release.leader());
     let took = seconds_since(began);
-    // The quarantine starts with the first lock check of the new node, less than TTL/4 after its pod is Ready.
-    figure("all nodes down", &format!("a leader {took:.1} s after the nodes were Ready; no restart"));
-    assert!(took <= 8.8 + 2.0 + 1.0, "{took} s");
+    // The chart's readiness probe allows the same for the quarantine, the first lock check and the Service's route.
+    figure("all nodes down", &format!("a leader {took:.1} s after the nodes had started; no restart"));
+    assert!(took <= 8.8 + 2.0 + 12.0, "{took} s");
     assert_eq!(release.restarts(), restarts);
     release.uninstall();
 }

@@ -46,7 +46,7 @@ fn proxied(cluster: &Cluster) {
         cluster.apply(&SECRET.replace("NAMESPACE", namespace));
     }
     nodes.install();
-    wait_until("the nodes are Ready", LONG, || nodes.nodes_ready() == 3);
+    nodes.wait_until_nodes_listen(3);
     release.install();
     proxy_starts_late(&release);
     proxy_exits_first(&release);

@@ -1,5 +1,6 @@
-//! The password, the data and the image of the bundled Redis nodes.
+//! The password, the data, the readiness and the image of the bundled Redis nodes.
 
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
@@ -7,7 +8,6 @@ use serde_json::json;
 use super::manual;
 use super::mistakes::assert_rollout_stops;
 use crate::caller::Caller;
-use crate::case::in_parallel;
 use crate::cluster::{Cluster, IMAGE, NODE, must_succeed, script, seconds_since};
 use crate::node::{ask, send_command};
 use crate::pod;
@@ -79,17 +79,7 @@ pub fn upgrade(cluster: &Cluster) {
     let mut release = Release::new(cluster, "redis-image", &["app.port=8080,nodes.imagePullPolicy=Never"]);
     release.values.retain(|value| !value.starts_with("nodes."));
     release.values.push(tag(&last.image()));
-    // A first install of this version runs alongside, so that their times can be compared.
-    let fresh = Release::new(cluster, "redis-image-fresh", &["app.port=8080"]);
-    in_parallel(
-        [(&release, chart_of(last), last.name), (&fresh, chart(), "this version")],
-        |(release, chart, name)| {
-            let began = boot_ms();
-            must_succeed("helm install", release.put("install", &chart, &[]));
-            figure(&format!("a first install of {name}"), &format!("{:.1} s", seconds_since(began)));
-        },
-    );
-    fresh.uninstall();
+    must_succeed("helm install", release.put("install", &chart_of(last), &[]));
     manual::run(&release, WAIT_FOR_NODES);
 
     // The old pods have no deletion cost, with which the number of handovers would be a matter of chance.
@@ -101,6 +91,35 @@ pub fn upgrade(cluster: &Cluster) {
         manual::run(release, WAIT_FOR_NODES);
     });
     release.uninstall();
+}
+
+pub fn readiness(cluster: &Cluster) {
+    let fresh = Release::new(cluster, "redis-ready", &["app.port=8080"]);
+    install_and_time_first_leader(&fresh, &chart(), "this version");
+    assert_eq!(fresh.nodes_ready(), 0, "the first leader has waited for the readiness of a Redis pod");
+    fresh.uninstall();
+
+    // This is the last release whose Redis pods are Ready as soon as a quick cluster lets them vote.
+    let before = Released::named("0.14.0").expect("a release in the table");
+    let mut release = Release::new(cluster, "redis-ready-before", &["app.port=8080", &tag(&before.image())]);
+    install_and_time_first_leader(&release, &chart_of(before), before.name);
+    manual::run(&release, WAIT_FOR_NODES);
+
+    assert_one_handover(&mut release, "the upgrade from 0.14.0", |release| {
+        must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE)], &[]));
+        manual::run(release, &format!("{WAIT_FOR_NODES}\nhelm test my-app"));
+    });
+    release.uninstall();
+}
+
+/// Installs a chart without waiting for its hook, and reports the time from a quorum's start to the first leader.
+fn install_and_time_first_leader(release: &Release<'_>, chart: &Path, version: &str) {
+    must_succeed("helm install", release.put("install", chart, &["--no-hooks"]));
+    release.wait_until_nodes_listen(2);
+
+    let began = boot_ms();
+    release.next_leader(&[]);
+    figure(&format!("the first leader of {version}"), &format!("{:.1} s after two Redis nodes", seconds_since(began)));
 }
 
 /// Installs one Redis node without replicas, and stores a key on it.
