@@ -75,7 +75,7 @@ pub fn chart(cluster: &Cluster) {
     let command = |verb: &str| notes.lines().find(|line| line.ends_with(verb)).expect("the notes have the command");
     let leader = site.at_work();
     let status = paste(cluster, package(), command(" status")).1;
-    assert!(status.lines().next().is_some_and(|line| line.contains(&leader)), "{status}");
+    assert!(status.contains(&format!("leader  {leader},")), "{status}");
     assert!(command(" resign").contains(" exec LEADER_POD -c redleader -- /redleader "), "{notes}");
 
     let service = site.release.service();
