@@ -16,7 +16,7 @@ help:
 	@echo "make charts    Regenerate the alert rules, dashboards, schemas and rendered manifests; needs Helm"
 	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/; REGISTRY=ghcr.io/owner names the image"
 	@echo "make arm64     Test the arm64 binary from dist/ under QEMU"
-	@echo "make bench     Run the benchmarks and update benches/RESULTS.md; PART=crowd runs one"
+	@echo "make bench     Run the benchmarks and update benches/RESULTS.md; PART=crowd only prints one"
 	@echo "make profile   Show the instructions per function for a round of extends and for /readyz"
 	@echo
 	@echo "make sim       Run the simulator; SECONDS=600 sets the duration, SEED=7 replays one history"

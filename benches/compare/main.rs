@@ -1,5 +1,5 @@
-//! Compares redleader with other implementations in one run, and writes benches/RESULTS.md. Run it with `make bench` or
-//! `make bench PART=rounds`.
+//! Compares redleader with other implementations in one run, and writes benches/RESULTS.md. Run it with `make bench`.
+//! `make bench PART=rounds` only prints one part.
 //!
 //! This binary starts servers and contenders, sends them requests in turn, and collects their timings. The measured
 //! code runs in separate processes, which `scripts/bench` builds.
@@ -62,11 +62,16 @@ fn main() {
     }
 
     let is_wanted = |(name, _): &Part| wanted.is_empty() || wanted.iter().any(|word| word == name);
+    let mut sections = Vec::new();
     for (name, measure) in PUBLISHED.into_iter().filter(is_wanted) {
         let text = measure();
         text.print();
-        page::write(name, &text);
+        sections.push((name, text));
     }
+    if sections.len() == PUBLISHED.len() {
+        page::write(&sections);
+    }
+
     for (_, measure) in PRINTED.into_iter().filter(is_wanted) {
         measure().print();
     }

@@ -1,4 +1,4 @@
-//! Writes benches/RESULTS.md. Each benchmark replaces its own section.
+//! Writes benches/RESULTS.md. All sections come from one run, so that one stamp describes them.
 
 use std::process::Command;
 
@@ -33,39 +33,28 @@ impl Text {
     }
 }
 
-/// Replaces or adds one section and its headline.
-pub fn write(name: &str, text: &Text) {
-    let Text { title, headline, body } = text;
-    let anchor = title.to_lowercase().replace(' ', "-");
-    let old = std::fs::read_to_string(PATH).unwrap_or_default();
-    let mut sections = old.split("\n## ").map(|section| section.trim_end().to_owned());
-    let top = sections.next().unwrap_or_default();
-    let headlines = top.lines().filter(|line| line.starts_with("- [")).map(str::to_owned).collect();
-    let headlines = upsert(headlines, &format!("- [{title}]"), format!("- [{title}](#{anchor}): {headline}"));
-    let sections = upsert(sections.collect(), title, format!("{title}\n\n{body}\n{}", measured(name)));
-    let page = format!("{HEAD}\n{}\n{METHOD}\n## {}\n", headlines.join("\n"), sections.join("\n\n## "));
-    std::fs::write(PATH, page).unwrap();
-}
-
-/// Replaces the entry that starts with `beginning`, or appends `new`.
-fn upsert(mut all: Vec<String>, beginning: &str, new: String) -> Vec<String> {
-    match all.iter_mut().find(|old| old.starts_with(beginning)) {
-        Some(place) => *place = new,
-        None => all.push(new),
+/// Writes the page with these sections, each of which has the name of its part.
+pub fn write(sections: &[(&str, Text)]) {
+    let mut headlines = String::new();
+    let mut bodies = String::new();
+    for (name, Text { title, headline, body }) in sections {
+        let anchor = title.to_lowercase().replace(' ', "-");
+        headlines += &format!("- [{title}](#{anchor}): {headline}\n");
+        bodies += &format!("\n## {title}\n\n{body}\n`make bench PART={name}` prints this section.\n");
     }
-    all
+
+    std::fs::write(PATH, format!("{HEAD}{}\n\n{headlines}{METHOD}{bodies}", stamp())).unwrap();
 }
 
-/// Returns a section's footer: the command, date, hardware and versions.
-fn measured(name: &str) -> String {
-    let scale = scale().pick("", " SCALE=soak");
+/// Returns the date, the hardware and the versions.
+fn stamp() -> String {
+    let scale = scale().pick("", " with `SCALE=soak`");
     let memory = output_of("sh", &["-c", "awk '/MemTotal/ { printf \"%.0f GiB\", $2 / 1048576 }' /proc/meminfo"]);
     let model = output_of("sh", &["-c", "sed -n 's/^model name.*: //p' /proc/cpuinfo | head -n 1"]);
     let date = output_of("date", &["-u", "+%F"]);
     let cores = std::thread::available_parallelism().unwrap();
     format!(
-        "To reproduce: `make bench PART={name}{scale}`.\n\
-         Measured on {date} on {cores} cores ({model}) and {memory}, shared by all processes; {}.",
+        "Measured on {date}{scale} on {cores} cores ({model}) and {memory}, shared by all processes; {}.",
         versions().join(", ")
     )
 }
@@ -84,7 +73,7 @@ fn versions() -> Vec<String> {
     };
     let git = |words: &[&str]| output_of("git", &[&["-c", "safe.directory=*", "-C", root], words].concat());
     let commit = git(&["rev-parse", "--short", "HEAD"]);
-    // Ignore this page, which an earlier benchmark may have written.
+    // Ignore this page, which an earlier run may have written.
     let is_changed = !git(&["status", "--porcelain", "--", ".", ":!benches/RESULTS.md"]).is_empty();
     let changed = if is_changed { " with changes" } else { "" };
     let server = output_of("redis-server", &["--version"]);
