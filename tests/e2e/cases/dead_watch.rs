@@ -1,4 +1,4 @@
-//! The README's two installs, with connections to the API server that die without a reset.
+//! The default and gated installs, with connections to the API server that die without a reset.
 
 use std::collections::BTreeMap;
 use std::net::TcpStream;

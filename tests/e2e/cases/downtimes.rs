@@ -1,5 +1,6 @@
-//! The downtimes of the README's two installs, for docs/reference/performance.md. Each install runs alone.
+//! The downtimes of the default and gated installs, for docs/reference/performance.md. Each event runs alone.
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::events::{self, GATED, LABEL, LOST, Mode};
@@ -7,16 +8,13 @@ use super::gated::app::{AS_IN_README, App, GRACE};
 use super::unreachable::second_node;
 use super::unreachable::shared::{APP_STAYS_DOWN, Leader, wait_for_answer};
 use crate::caller::{Caller, get_within};
-use crate::case::{Case, Stage};
+use crate::case::{Case, Stage, in_parallel};
 use crate::cluster::{Cluster, must_succeed};
 use crate::pod::{self, SLOW_TIMEOUT};
 use test_support::{boot_ms, figure, let_time_pass};
 
 pub const CASES: &[Case] = &[
-    Case::new("downtimes-default", |cluster| all_events(cluster, &LABEL), "the downtimes of the default install")
-        .in_stage(Stage::Idle)
-        .soak_only(),
-    Case::new("downtimes-gated", |cluster| all_events(cluster, &GATED), "the downtimes of the gated install")
+    Case::new("downtimes-events", both_installs, "the downtimes of the default and gated installs")
         .in_stage(Stage::Idle)
         .soak_only(),
     Case::new("downtimes-node-lost", node_lost, "the downtime of both after the loss of a Kubernetes node")
@@ -27,9 +25,22 @@ pub const CASES: &[Case] = &[
 const RUNS: usize = 3;
 const REPLICAS: usize = 3;
 
+/// Waits until no other install is changing, and keeps the others at rest until the guard is dropped.
+fn take_turn() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Measures one install while the other waits for its leader to age, which takes most of the time.
+fn both_installs(cluster: &Cluster) {
+    in_parallel([LABEL, GATED], |mode| all_events(cluster, &mode));
+}
+
 fn all_events(cluster: &Cluster, mode: &Mode) {
     let values = [mode.values, &[AS_IN_README, APP_STAYS_DOWN]].concat();
+    let turn = take_turn();
     let mut app = App::install(cluster, &format!("downtimes-{}", mode.name), &values);
+    drop(turn);
 
     // The kubelet delays a container's second restart, so each run begins with new pods.
     for _ in 0..RUNS {
@@ -47,12 +58,17 @@ fn all_events(cluster: &Cluster, mode: &Mode) {
         }
     }
 
+    let turn = take_turn();
     must_succeed("helm upgrade", app.release.upgrade(&["app.readinessProbe.periodSeconds=2"], &[]));
     app.rollout_finished();
+    drop(turn);
+
     for _ in 0..RUNS {
         wait_a_minute(&app);
         measure(&mut app, "a hung app with a probe every 2 s", hang_app);
     }
+
+    let _turn = take_turn();
     app.finish();
 }
 
@@ -71,6 +87,7 @@ fn node_lost(cluster: &Cluster) {
 
 /// Reports the longest time for which the Service does not answer during an action on the leader.
 fn measure(app: &mut App<'_>, event: &str, action: impl FnOnce(&mut App<'_>, &str)) {
+    let _turn = take_turn();
     let leader = wait_for_rest(app);
     let caller = Caller::start(&app.release.service());
     let_time_pass("baseline calls", Duration::from_millis(500));

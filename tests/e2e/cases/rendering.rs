@@ -26,7 +26,7 @@ pub const CASES: &[Case] = &[
     // Reported against another project: https://github.com/jordigilh/kubernaut/issues/335
     // Reported against another project: https://github.com/helm/helm/issues/12195
     Case::new("chart-values", values_are_unchanged, "names, numbers and nulls are rendered unchanged"),
-    Case::new("chart-production", production_values, "both installs of the README accept the values for production"),
+    Case::new("chart-production", production_values, "the default and gated installs accept the values for production"),
     Case::new(
         "chart-monitoring",
         monitoring_is_served,
