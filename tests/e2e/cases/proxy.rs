@@ -67,7 +67,8 @@ pub const CASES: &[Case] = &[
         "proxy-upgrade-lease",
         upgrade::on_a_lease,
         "with the proxy on a Lease, a rollout from the last release and back fails no request",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "proxy-upgrade-chart",
         upgrade::of_a_sidecar,
