@@ -1,6 +1,7 @@
 //! Resolution of Redis node names by the image's resolver, with faulty DNS servers, ndots:5 and five search domains.
 
 use std::fs::File;
+use std::net::TcpStream;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
@@ -70,9 +71,14 @@ fn names(cluster: &Cluster) {
     cluster.namespace("c139");
     let nodes = nodes(cluster);
     let _dns = Dns::start(cluster, &nodes);
-    for (at, fault) in FAULTS.iter().enumerate() {
-        replica(cluster, fault, &name_server(cluster, fault.name, PORT + at), &nodes);
+    let servers = FAULTS.iter().enumerate().map(|(at, fault)| name_server(cluster, fault.name, PORT + at));
+    for (fault, server) in FAULTS.iter().zip(Vec::from_iter(servers)) {
+        // A pod can start before kube-proxy has routed the Service, and the first query would then be lost.
+        let address = format!("{server}:53").parse().expect("an IP address");
+        eventually("the DNS server's Service is routed", LONG, || TcpStream::connect_timeout(&address, SECOND).ok());
+        replica(cluster, fault, &server, &nodes);
     }
+
     let tokens: Vec<Value> = FAULTS.iter().map(|fault| token(cluster, fault)).collect();
     for fault in &FAULTS {
         resolved(cluster, fault, 1);
