@@ -54,6 +54,9 @@ fn rolling_restart(cluster: &Cluster) {
     let password = "--from-literal=password=\u{feff}#a+b/$c`=\r\n";
     cluster.kubectl(&["create", "secret", "generic", "saved", "-n", &release.name, password]);
     release.install();
+    // The StatefulSet controller replaces all pods at once that are not Ready yet.
+    release.nodes_rolled_out();
+
     let leader = release.settle(1);
     let token = release.leader_json(&leader).expect("the leader reports its state")["token"].clone();
     let before: Vec<String> = uids(&release);

@@ -46,6 +46,7 @@ fn assert_one_handover(release: &mut Release<'_>, what: &str, action: impl FnOnc
 
 pub fn password(cluster: &Cluster) {
     let (mut release, _) = Release::up(cluster, "password", &["app.port=8080"], 3);
+    manual::run(&release, WAIT_FOR_NODES);
     let first = release.password();
     let follow = |release: &mut Release<'_>, heading| {
         assert_one_handover(release, heading, |it| drop(manual::run(it, &manual::commands(GUIDE, heading))));
