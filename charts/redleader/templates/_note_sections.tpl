@@ -137,8 +137,8 @@ The release keeps this mode. With `--set mode=label` all replicas are Ready, and
 {{- end -}}
 
 {{/*
-Warns that an ordinary container can delay a handover. The kubelet stops the sidecar, which releases the lock, only after
-all of them. The proxy hands over first, and the wrapper stops together with them.
+Warns that an ordinary container can delay a handover. The kubelet stops the sidecar, which releases the lock, only
+after all of them. The proxy hands over first, and the wrapper stops together with them.
 */}}
 {{- define "redleader.extraContainersNote" -}}
   {{- $releasesEarlier := or .Values.proxy.enabled .Values.wrap.enabled -}}

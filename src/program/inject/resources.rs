@@ -14,7 +14,7 @@ use crate::program::proxy::Protocol;
 
 const KIB: f64 = 1024.0;
 const MIB: f64 = KIB * KIB;
-/// The proxy's memory for one idle connection, from docs/reference/performance.md.
+/// A low estimate of the proxy's memory for one idle connection. docs/reference/performance.md has measurements.
 const HTTP_CONNECTION: f64 = 18.0 * KIB;
 const TCP_CONNECTION: f64 = 5.0 * KIB;
 

@@ -214,7 +214,7 @@ fn record(event: &'static str, mode: &Mode, seen: &Callers<CallLog>) {
     TABLE.lock().unwrap_or_else(PoisonError::into_inner).insert((event, mode.name), cells);
 }
 
-/// Prints the tables of docs/reference/performance.md. Only SCALE=soak fills every cell.
+/// Prints the outages of each mode as tables. Only SCALE=soak fills every cell.
 fn print_tables() {
     let table = TABLE.lock().unwrap_or_else(PoisonError::into_inner);
     let modes = [LABEL.name, GATED.name, READINESS.name, GATE.name, WRAP.name, LEASE.name];
