@@ -66,6 +66,13 @@ impl<'a> Release<'a> {
         (release, leader)
     }
 
+    /// Adds a values file with this YAML or JSON text.
+    pub fn add_values_file(&mut self, text: &str) {
+        let file = self.cluster.root().join(format!("{}-values-{}.yaml", self.name, self.files.len()));
+        std::fs::write(&file, text).expect("a writable directory");
+        self.files.push(file);
+    }
+
     /// Runs `helm install`, which waits only for hooks.
     pub fn install(&self) -> String {
         must_succeed("helm install", self.put("install", &chart(), &[]))

@@ -34,9 +34,7 @@ impl Traefik {
     /// Starts a controller for a release that is not installed yet, and gives the release the guide's values.
     pub fn in_front_of(release: &mut Release<'_>) -> Self {
         let values = std::fs::read_to_string(package().join("examples/apps/traefik.yaml")).expect("the guide's values");
-        let file = release.cluster.root().join(format!("{}-traefik.yaml", release.name));
-        std::fs::write(&file, values.replace("apps-", &format!("{}-", release.name))).expect("a writable directory");
-        release.files.push(file);
+        release.add_values_file(&values.replace("apps-", &format!("{}-", release.name)));
         Self::start(release.cluster, &release.name)
     }
 

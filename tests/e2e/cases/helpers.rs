@@ -39,10 +39,8 @@ fn delays_the_handover_only_as_an_ordinary_container(cluster: &Cluster) {
 
 /// Returns the time for which the Service does not answer when the leader's pod is deleted.
 fn gap_at_deletion(cluster: &Cluster, name: &str, values: &serde_json::Value) -> Duration {
-    let file = cluster.root().join(format!("{name}.json"));
-    std::fs::write(&file, values.to_string()).expect("a writable directory");
     let mut app = App::new(cluster, name, &[]);
-    app.release.files.push(file);
+    app.release.add_values_file(&values.to_string());
     app.release.install();
     app.wait_for_ready_replicas(3);
 

@@ -91,10 +91,7 @@ fn on_one_node(cluster: &Cluster) {
     let guide = include_str!("../../../docs/guides/high-availability.md");
     let values =
         guide.split("```").find_map(|block| block.strip_prefix("yaml\n").filter(|it| it.contains("podAffinity")));
-    let file = cluster.root().join("read-write-once.yaml");
-    std::fs::write(&file, values.expect("the guide's values").replace("my-app", &release.name))
-        .expect("a writable file");
-    release.files.push(file);
+    release.add_values_file(&values.expect("the guide's values").replace("my-app", &release.name));
     let traefik = Traefik::in_front_of(&mut release);
     let pods = cluster.getter(&release.pods_path("replica"));
     let nodes = Repeated::start(Duration::from_millis(500), move |nodes: &mut BTreeSet<String>| {

@@ -9,20 +9,17 @@ use super::ticks::next_tick;
 use super::traffic::Traffic;
 use crate::caller::get_within;
 use crate::cases::gated::app::GRACE;
-use crate::cases::unreachable::shared::Leader;
+use crate::cases::unreachable::shared::{APP_STAYS_DOWN, Leader};
 use crate::cluster::{Cluster, fails_with, package, seconds_since};
 use crate::pod::{self, SLOW_TIMEOUT};
 use crate::release::{LONG, ONE_NODE, Release};
 use test_support::wait::{boot_ms, eventually, wait_until, wall_micros};
 use test_support::{Prometheus, TempDir, figure};
 
-/// The values that keep the app down after `/set/crashed`, in addition to those of a [`Site`].
-const STAYS_DOWN: &str = "app.env[1].name=CRASH_FILE,app.env[1].value=/state/app-crashed,\
-                          app.volumeMounts[0].name=state,app.volumeMounts[0].mountPath=/state,\
-                          volumes[0].name=state,volumes[0].emptyDir.medium=Memory";
-
 pub fn app_fails(cluster: &Cluster) {
-    let site = Site::new(cluster, "all-app-fails", 2, &[ONE_NODE, STAYS_DOWN]);
+    // A site uses the first environment variable itself.
+    let stays_down = APP_STAYS_DOWN.replace("env[0]", "env[1]");
+    let site = Site::new(cluster, "all-app-fails", 2, &[ONE_NODE, &stays_down]);
     site.release.install();
 
     // A leader hands over for a failing probe only after its first minute.

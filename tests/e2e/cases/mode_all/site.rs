@@ -34,10 +34,7 @@ impl<'a> Site<'a> {
         let count = format!("replicas={replicas}");
         let ticking = "app.port=8080,app.env[0].name=TICKS,app.env[0].value=on";
         let mut release = Release::new(cluster, name, &[&[&count, ticking], values].concat());
-
-        let file = cluster.root().join(format!("{name}-values.json"));
-        std::fs::write(&file, example_values().to_string()).expect("a writable directory");
-        release.files.push(file);
+        release.add_values_file(&example_values().to_string());
         Self::watch(release, replicas, "app")
     }
 
