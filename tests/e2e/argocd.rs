@@ -66,6 +66,11 @@ impl ArgoCd {
         eventually("Argo CD's server has started", LONG, || {
             cluster.get(&secret)?["data"].get("server.secretkey").cloned()
         });
+
+        // The server creates this project later. Without it, the controller ignores an Application for minutes.
+        let project = format!("/apis/argoproj.io/v1alpha1/namespaces/{namespace}/appprojects/default");
+        eventually("Argo CD has its default project", LONG, || cluster.get(&project));
+
         let controller = format!("{to_repository} --commit-server={}", unused.address());
         processes.push(start("argocd-application-controller", &controller_metrics, &controller));
 
