@@ -23,8 +23,10 @@ fn a_hundred_candidates_elect_one_leader_without_a_long_split_vote() {
         let servers = Servers::start(3);
         let mut candidates = start(timers, &servers, 100);
         let mut led = candidates.wait_leader(0);
+        let first = led.slot;
         let mut gaps = Vec::new();
-        for _ in 0..scale().pick(1, 500) {
+        // The restarted candidate can win again, but the checker needs a handover to another identity.
+        while gaps.len() < scale().pick(1, 500) || led.slot == first {
             let killed = candidates.replica(led.slot).kill9();
             candidates.replace(led.slot, End::Kill);
             led = candidates.wait_leader(led.token);
