@@ -62,7 +62,7 @@ cargo_plugin() {
 release_tools() {
     [ "$(uname -m)" = x86_64 ] || die "a release is built on an amd64 host, for both architectures"
     from_debian cc=build-essential buildah=buildah jq=jq update-ca-certificates=ca-certificates \
-        aarch64-linux-gnu-gcc=crossbuild-essential-arm64
+        aarch64-linux-gnu-gcc=crossbuild-essential-arm64 pip3=python3-pip
     # The C compilers and libraries are Debian's.
     from_conda "$toolchain" --no-deps rust-std-x86_64-unknown-linux-gnu="$rust" rust-src="$rust" rust="$rust"
     cargo_plugin auditable "$auditable"

@@ -44,6 +44,15 @@ fn both_crates_can_be_packaged_with_what_they_include() {
     ] {
         assert!(files.lines().any(|line| line == file), "{file}");
     }
+    assert!(!files.contains("clients/"), "{files}");
+}
+
+#[test]
+fn the_python_client_has_the_version_and_licence_of_the_project_and_no_dependencies() {
+    let manifest: toml::Table = read("clients/python/pyproject.toml").parse().unwrap();
+    assert_eq!(manifest["project"]["version"].as_str(), Some(env!("CARGO_PKG_VERSION")));
+    assert!(manifest["project"].get("dependencies").is_none());
+    assert_eq!(read("clients/python/LICENSE"), read("LICENSE"));
 }
 
 /// Returns the name and version of each crate that the package compiles with these flags.
