@@ -6,6 +6,8 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
@@ -15,18 +17,50 @@ import java.util.regex.Pattern;
 
 class App {
     static final HttpClient SIDECAR = HttpClient.newHttpClient();
-    static final URI LEADER = URI.create(
-            System.getenv().getOrDefault("REDLEADER_URL", "http://127.0.0.1:9797")).resolve("/leader?for=2s");
+    static final URI SIDECAR_URL = URI.create(System.getenv().getOrDefault("REDLEADER_URL", "http://127.0.0.1:9797"));
+    static final Map<String, Long> WARNED_AT = new ConcurrentHashMap<>();
 
-    /** Returns 0 unless this replica leads. On a standby, validForMs is 0. */
-    static long leaderToken() throws InterruptedException {
-        try {
-            var request = HttpRequest.newBuilder(LEADER).timeout(Duration.ofSeconds(1)).build();
-            var status = SIDECAR.send(request, BodyHandlers.ofString()).body();
-            return number(status, "validForMs") >= 2000 ? number(status, "token") : 0;
-        } catch (IOException error) {
-            return 0;
+    /** The sidecar's answer. Both numbers are 0 unless this replica leads. */
+    record Status(long token, long validForMs) {}
+
+    /** Logs each format at most once a minute. */
+    static void warn(String format, Object... arguments) {
+        Long last = WARNED_AT.get(format);
+        if (last == null || System.nanoTime() - last >= TimeUnit.MINUTES.toNanos(1)) {
+            WARNED_AT.put(format, System.nanoTime());
+            System.err.println(format.formatted(arguments));
         }
+    }
+
+    /** Asks the sidecar for a validity, and returns null if it does not answer. */
+    static Status askSidecar(long askedMs, long neededMs) throws InterruptedException {
+        String body;
+        try {
+            var request = HttpRequest.newBuilder(SIDECAR_URL.resolve("/leader?for=" + askedMs + "ms"));
+            var response = SIDECAR.send(request.timeout(Duration.ofSeconds(1)).build(), BodyHandlers.ofString());
+            if (response.statusCode() != 200) {
+                throw new IOException("status " + response.statusCode());
+            }
+            body = response.body();
+        } catch (IOException error) {
+            warn("no redleader sidecar answers, so no work runs. Start it, or correct REDLEADER_URL: %s", error);
+            return null;
+        }
+        if (!Pattern.compile("\"leading\":\\s*true").matcher(body).find()) {
+            return new Status(0, 0);
+        }
+
+        long validForMs = number(body, "validForMs");
+        if (validForMs < neededMs) {
+            warn("the lock has only %d ms left. Raise the sidecar's TTL to at least %d ms", validForMs, 2 * askedMs);
+        }
+        return new Status(number(body, "token"), validForMs);
+    }
+
+    /** Returns 0 unless this replica leads. */
+    static long leaderToken() throws InterruptedException {
+        Status status = askSidecar(2000, 2000);
+        return status != null && status.validForMs() >= 2000 ? status.token() : 0;
     }
 
     static long number(String json, String field) {
@@ -45,6 +79,8 @@ class App {
         final long tickMs = 50;
         final long stopMs = 1000;
         final long callIntervalMs = 1000;
+        // The JVM needs 300 ms to halt, and two ticks are reserved for noticing the end of the validity.
+        final long haltMs = 300 + 2 * tickMs;
         final LongSupplier clock = () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
 
         // The token is 0 unless this replica leads. No other replica is elected before validUntil.
@@ -52,20 +88,17 @@ class App {
         var latest = new AtomicReference<>(new Answer(0, 0));
 
         // The requests go on while an interrupted task stops, and never block the timers below.
-        var request = HttpRequest.newBuilder(LEADER.resolve("/leader?for=4s")).timeout(Duration.ofSeconds(1)).build();
         var asking = Executors.newSingleThreadScheduledExecutor();
         asking.scheduleWithFixedDelay(() -> {
             long sent = clock.getAsLong();
             try {
-                var response = SIDECAR.send(request, BodyHandlers.ofString());
-                var status = response.body();
-                if (response.statusCode() == 200) {
-                    long token = Pattern.compile("\"leading\":\\s*true").matcher(status).find() ? number(status, "token") : 0;
-                    // The JVM needs 300 ms to halt, and two ticks are reserved for noticing the end of the validity.
-                    latest.set(new Answer(token, sent + number(status, "validForMs") - 300 - 2 * tickMs));
+                Status status = askSidecar(4000, 2 * stopMs + haltMs);
+                // Without an answer, the last one stays valid.
+                if (status != null) {
+                    latest.set(new Answer(status.token(), sent + status.validForMs() - haltMs));
                 }
-            } catch (IOException | InterruptedException error) {
-                // The last answer stays valid.
+            } catch (InterruptedException shutdown) {
+                Thread.currentThread().interrupt();
             }
         }, 0, 250, TimeUnit.MILLISECONDS);
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -19,21 +20,52 @@ import (
 var sidecar = http.Client{Timeout: time.Second}
 var sidecarURL = strings.TrimRight(cmp.Or(os.Getenv("REDLEADER_URL"), "http://127.0.0.1:9797"), "/")
 
-// leaderToken returns 0 unless this replica leads.
-func leaderToken() int64 {
-	response, err := sidecar.Get(sidecarURL + "/leader?for=2s")
-	if err != nil {
-		return 0
+var warnedAt sync.Map
+
+// warn logs each format at most once a minute.
+func warn(format string, arguments ...any) {
+	if last, found := warnedAt.Load(format); !found || time.Since(last.(time.Time)) >= time.Minute {
+		warnedAt.Store(format, time.Now())
+		log.Printf(format, arguments...)
 	}
-	defer response.Body.Close()
+}
+
+// askSidecar asks for a validity, and reports whether the sidecar has answered. The token is 0 unless this replica leads.
+func askSidecar(asked, needed time.Duration) (token int64, validity time.Duration, ok bool) {
 	var status struct {
 		Leading           bool
 		Token, ValidForMs int64
 	}
-	if json.NewDecoder(response.Body).Decode(&status) != nil || !status.Leading || status.ValidForMs < 2000 {
-		return 0
+	response, err := sidecar.Get(fmt.Sprintf("%s/leader?for=%dms", sidecarURL, asked.Milliseconds()))
+	if err == nil {
+		defer response.Body.Close()
+		err = json.NewDecoder(response.Body).Decode(&status)
+		if response.StatusCode != http.StatusOK {
+			err = fmt.Errorf("status %s", response.Status)
+		}
 	}
-	return status.Token
+	if err != nil {
+		warn("no redleader sidecar answers, so no work runs. Start it, or correct REDLEADER_URL: %v", err)
+		return 0, 0, false
+	}
+	if !status.Leading {
+		return 0, 0, true
+	}
+
+	validity = time.Duration(status.ValidForMs) * time.Millisecond
+	if validity < needed {
+		warn("the lock has only %v left. Raise the sidecar's TTL to at least %v", validity, 2*asked)
+	}
+	return status.Token, validity, true
+}
+
+// leaderToken returns 0 unless this replica leads.
+func leaderToken() int64 {
+	const needed = 2 * time.Second
+	if token, validity, _ := askSidecar(needed, needed); validity >= needed {
+		return token
+	}
+	return 0
 }
 
 func lead(token int64) error {
@@ -68,28 +100,13 @@ func whileLeading(ctx context.Context, task func(ctx context.Context, token int6
 	var latest atomic.Pointer[answer]
 	latest.Store(&answer{})
 
-	url := strings.TrimRight(cmp.Or(os.Getenv("REDLEADER_URL"), "http://127.0.0.1:9797"), "/") + "/leader?for=4s"
-	client := http.Client{Timeout: time.Second}
 	ask := func() {
 		sent := time.Now()
-		response, err := client.Get(url)
-		if err != nil {
-			return // the last answer stays valid
+		// Without an answer, the last one stays valid.
+		if token, validity, ok := askSidecar(4*time.Second, 2*stopTime+2*tick); ok {
+			// Two ticks are reserved for noticing the end of the validity, and for the exit.
+			latest.Store(&answer{token, sent.Add(validity - 2*tick)})
 		}
-		defer response.Body.Close()
-
-		var status struct {
-			Leading           bool
-			Token, ValidForMs int64
-		}
-		if response.StatusCode != http.StatusOK || json.NewDecoder(response.Body).Decode(&status) != nil {
-			return
-		}
-		if !status.Leading {
-			status.Token = 0
-		}
-		// Two ticks are reserved for noticing the end of the validity, and for the exit.
-		latest.Store(&answer{status.Token, sent.Add(time.Duration(status.ValidForMs)*time.Millisecond - 2*tick)})
 	}
 
 	// The requests go on while a cancelled task stops, and never block the timers below.

@@ -1,17 +1,55 @@
+import { get } from "node:http";
 import { connect } from "node:net";
+import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const leader = new URL("/leader?for=2s", process.env.REDLEADER_URL ?? "http://127.0.0.1:9797");
+const sidecarUrl = new URL(process.env.REDLEADER_URL || "http://127.0.0.1:9797");
 
-/** @returns {Promise<number | null>} The fencing token, which is below 2^53 and therefore exact. */
-async function leaderToken() {
+/** @type {Map<string, number>} */
+const warnedAt = new Map();
+
+/**
+ * Logs each message at most once a minute.
+ *
+ * @param {string} message
+ * @param {unknown} detail
+ */
+function warn(message, detail) {
+  if (performance.now() - (warnedAt.get(message) ?? -Infinity) < 60_000) return;
+  warnedAt.set(message, performance.now());
+  console.error(`${message}: ${detail}`);
+}
+
+/**
+ * Asks the sidecar for a validity, and returns null if it does not answer. The token is below 2^53 and therefore exact.
+ *
+ * @param {number} askedMs
+ * @param {number} neededMs
+ */
+async function askSidecar(askedMs, neededMs) {
   try {
-    const response = await fetch(leader, { signal: AbortSignal.timeout(1000) });
-    const status = /** @type {{ leading: boolean, validForMs: number, token: number }} */ (await response.json());
-    return status.leading && status.validForMs >= 2000 ? status.token : null;
-  } catch {
+    // With NODE_USE_ENV_PROXY, fetch and the global agent would send this request to the HTTP proxy.
+    const options = { agent: false, signal: AbortSignal.timeout(1000) };
+    const url = new URL(`/leader?for=${askedMs}ms`, sidecarUrl);
+    const response = await new Promise((resolve, reject) => get(url, options, resolve).on("error", reject));
+    const status = /** @type {{ leading: boolean, validForMs: number, token: number }} */ (await json(response));
+    if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
+
+    if (status.leading && status.validForMs < neededMs) {
+      const remedy = `Raise the sidecar's TTL to at least ${2 * askedMs} ms`;
+      warn(`${remedy}, because the lock has too little time left`, `${status.validForMs} ms`);
+    }
+    return status;
+  } catch (error) {
+    warn("no redleader sidecar answers, so no work runs. Start it, or correct REDLEADER_URL", error);
     return null;
   }
+}
+
+/** @returns {Promise<number | null>} The fencing token, if this replica leads. */
+async function leaderToken() {
+  const status = await askSidecar(2000, 2000);
+  return status?.leading && status.validForMs >= 2000 ? status.token : null;
 }
 
 /**
@@ -27,7 +65,6 @@ async function whileLeading(signal, task) {
   const tickMs = 50;
   const stopMs = 1000;
   const callIntervalMs = 1000;
-  const url = new URL("/leader?for=4s", process.env.REDLEADER_URL ?? "http://127.0.0.1:9797");
 
   // The token is 0 unless this replica leads. No other replica is elected before validUntil.
   let latest = { token: 0, validUntil: 0 };
@@ -37,14 +74,11 @@ async function whileLeading(signal, task) {
   async function keepAsking() {
     while (isAsking) {
       const sent = performance.now();
-      try {
-        const response = await fetch(url, { signal: AbortSignal.timeout(1000) });
-        const status = /** @type {{ leading: boolean, validForMs: number, token: number }} */ (await response.json());
+      const status = await askSidecar(4000, 2 * stopMs + 2 * tickMs);
+      // Without an answer, the last one stays valid.
+      if (status !== null) {
         // Two ticks are reserved for noticing the end of the validity, and for the exit.
-        const validUntil = sent + status.validForMs - 2 * tickMs;
-        if (response.ok) latest = { token: status.leading ? status.token : 0, validUntil };
-      } catch {
-        // The last answer stays valid.
+        latest = { token: status.leading ? status.token : 0, validUntil: sent + status.validForMs - 2 * tickMs };
       }
       await sleep(250);
     }

@@ -41,7 +41,7 @@ def follow(awake: threading.Event) -> None:
                     else:
                         awake.clear()
         except (requests.RequestException, ValueError) as error:
-            logging.warning("the sidecar's event stream has failed: %s", error)
+            leader.warn("no redleader sidecar sends events. Start it, or correct REDLEADER_URL: %s", error)
         awake.clear()
         time.sleep(1)
 

@@ -12,6 +12,7 @@ URL = os.environ.get("REDLEADER_URL", "http://127.0.0.1:9797").rstrip("/")
 UNIT_SECONDS = 1
 
 is_stopping = False
+warned_at: dict[str, float] = {}
 
 
 def set_up() -> None:
@@ -29,6 +30,13 @@ def session() -> requests.Session:
     return sidecar
 
 
+def warn(message: str, *arguments: object) -> None:
+    """Logs each message at most once a minute."""
+    if message not in warned_at or time.monotonic() - warned_at[message] >= 60:
+        warned_at[message] = time.monotonic()
+        logging.warning(message, *arguments)
+
+
 def token() -> int | None:
     """Returns the fencing token if no other replica can be elected within one unit of work."""
     asked = time.monotonic()
@@ -36,8 +44,11 @@ def token() -> int | None:
         with session() as sidecar:
             status = sidecar.get(f"{URL}/leader?for={UNIT_SECONDS + 1}s", timeout=1).json()
     except requests.RequestException as error:
-        logging.warning("the sidecar does not answer: %s", error)
+        warn("no redleader sidecar answers, so no work runs. Start it, or correct REDLEADER_URL: %s", error)
         return None
+
+    if status["leading"] and status["validForMs"] < (UNIT_SECONDS + 1) * 1000:
+        warn("the lock has little time left. Raise the sidecar's TTL to at least %s s", 2 * (UNIT_SECONDS + 1))
 
     # The validity counts from before the request.
     left = status["validForMs"] / 1000 - (time.monotonic() - asked)
