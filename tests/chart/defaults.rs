@@ -125,6 +125,7 @@ fn the_notes_warn_of_a_worker_that_runs_on_every_replica() {
     for is_wrapped in [false, true] {
         let notes = notes(&json!({"app": {"port": null, "ports": []}, "wrap": {"enabled": is_wrapped}}));
         assert_eq!(notes.contains("runs on every replica"), !is_wrapped, "{notes}");
+        assert_eq!(notes.contains("several processes"), !is_wrapped, "{notes}");
     }
 }
 
@@ -271,6 +272,7 @@ fn the_notes_warn_of_ordinary_containers_that_delay_the_release_of_the_lock() {
         let output = probes::render(MAIN, &[&sidecar, &values]).unwrap();
         assert_eq!(output.contains("until its extraContainers have stopped"), expected.is_some(), "{values}");
         assert!(output.contains(expected.unwrap_or_default()), "{values}: {output}");
+        assert_eq!(output.contains("takes its pod out of the Service"), values["mode"] == "all", "{values}");
     }
 }
 

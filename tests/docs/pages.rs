@@ -32,7 +32,7 @@ const PRINTED_BY_RELEASES: &[&str] = &[
     "docs/guides/rust.md",
     "docs/guides/sidecar.md#checking-for-leadership",
     "docs/guides/sidecar.md#open-connections",
-    "docs/guides/singleton-work.md",
+    "docs/guides/singleton-work.md#work-inside-a-web-server",
     "docs/guides/unreachable-leader.md",
     "docs/reference/flags.md",
     "docs/reference/input-formats.md",
@@ -40,6 +40,7 @@ const PRINTED_BY_RELEASES: &[&str] = &[
     "docs/reference/log.md",
     "docs/reference/permissions.md#kubernetes-rbac-permissions",
     "docs/reference/permissions.md#redis-acl-permissions",
+    "docs/reference/python.md",
 ];
 
 /// The alerts of all releases, each of which names its runbook.
@@ -72,15 +73,16 @@ fn every_link_to_a_file_leads_somewhere() {
 /// A path may start at the root or at the document. The name of a source file may omit its leading directories.
 #[test]
 fn every_path_in_backticks_exists() {
-    const DIRECTORIES: &str = ".ci .github benches charts crates deploy docs examples fuzz scripts src tests";
+    const DIRECTORIES: &str = ".ci .github benches charts clients crates deploy docs examples fuzz scripts src tests";
     let files: Vec<PathBuf> = DIRECTORIES.split(' ').flat_map(|directory| files_under(directory.as_ref())).collect();
     let mut checked = 0;
     let mut stale = Vec::new();
     // The changelog names the files of earlier releases.
     for document in documents().into_iter().filter(|document| !document.ends_with("CHANGELOG.md")) {
         let text = read(&document);
-        // `deploy/my-app…` is a Deployment in a kubectl command.
-        let words = words_in_backticks(&text).filter(|word| !word.contains('*') && !word.starts_with("deploy/my-app"));
+        // `deploy/my-app…` is a Deployment in a kubectl command, and gunicorn's configuration is the user's file.
+        let is_users = |word: &str| word.starts_with("deploy/my-app") || word == "gunicorn.conf.py";
+        let words = words_in_backticks(&text).filter(|word| !word.contains('*') && !is_users(word));
         for word in words {
             let is_path = word.split_once('/').is_some_and(|(first, _)| DIRECTORIES.split(' ').any(|of| of == first));
             let is_source = Path::new(word).extension().is_some_and(|of| of == "rs" || of == "tpl" || of == "py");
@@ -114,6 +116,18 @@ fn install_commands_use_the_lock_file() {
         let text = std::fs::read_to_string(&document).unwrap();
         let is_locked = text.split("cargo install ").skip(1).all(|rest| rest.starts_with("--locked"));
         assert!(is_locked || document.ends_with("CHANGELOG.md"), "{}", document.display());
+    }
+}
+
+/// `redleader` on PyPI is an unrelated package, and `redleader-client` is not registered.
+#[test]
+fn no_command_installs_our_name_from_pypi() {
+    for document in documents() {
+        for line in read(&document).lines() {
+            let Some((_, arguments)) = line.split_once("pip install ") else { continue };
+            let mut packages = arguments.split([' ', '"', '\'', '`']);
+            assert!(!packages.any(|word| word.starts_with("redleader")), "{}: {line}", document.display());
+        }
     }
 }
 
@@ -179,7 +193,8 @@ pub(crate) fn documents() -> Vec<PathBuf> {
     let charts =
         ["charts/redleader", "charts/redleader-injector", "charts/redleader-lib", "charts/redleader-monitoring"];
     let manual = ["docs", "docs/getting-started", "docs/guides", "docs/concepts", "docs/reference", "docs/runbooks"];
-    for directory in manual.into_iter().chain(charts).chain(["deploy", "benches", "tests", "examples/apps"]) {
+    let others = ["clients/python", "deploy", "benches", "tests", "examples/apps"];
+    for directory in manual.into_iter().chain(charts).chain(others) {
         let pages = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
         all.extend(pages.filter(|path| path.extension().is_some_and(|of| of == "md") && !path.is_symlink()));
     }

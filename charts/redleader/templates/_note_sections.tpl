@@ -45,6 +45,8 @@ To hand over leadership{{ if eq $leaderPod "LEADER_POD" }}, with the name that t
 
 WARNING: The app runs on every replica, and the sidecar does not stop its work on a standby.
 Let it ask $REDLEADER_URL/leader before each unit of work: see docs/guides/singleton-work.md.
+In a server with several processes, such as gunicorn, each gets the same answer, so keep the work to one of them:
+see docs/guides/singleton-work.md#work-inside-a-web-server.
       {{- if not $servesOnAll }}
 Or set wrap.enabled and app.command, so that it runs only on the leader.
       {{- end }}
@@ -152,6 +154,9 @@ WARNING: A terminating leader keeps the lock until its extraContainers have stop
 One that ignores SIGTERM, such as `tail -F` or `sleep`, {{ $cost }} for {{ $period }} s in each rollout.
 Move a helper to initContainers, with `restartPolicy: Always`. A container that does the singleton work must stop at
 SIGTERM: see docs/guides/operations.md#apps-that-stop-slowly.
+    {{- if include "redleader.servesOnAll" . }}
+A container that exits takes its pod out of the Service, so give a worker that can exit a release of its own.
+    {{- end }}
   {{- end -}}
 {{- end -}}
 
