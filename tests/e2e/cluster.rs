@@ -349,3 +349,9 @@ pub fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to.parent().expect("a file is in a directory")).expect("the directory is writable");
     std::fs::copy(from, to).unwrap_or_else(|err| panic!("{}: {err}", from.display()));
 }
+
+/// Installs pip and the Python client's build backend. Call it before the cluster starts, because that has no egress.
+pub fn set_up_python() {
+    let setup = Command::new(package().join("scripts/setup")).arg("--examples").output();
+    must_succeed("scripts/setup", setup.expect("the script runs"));
+}

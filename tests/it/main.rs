@@ -102,6 +102,13 @@ mod http {
     mod validity;
 }
 
+/// The package in clients/python. Its tasks are also tested as a sample in `http::languages`.
+mod python_client {
+    mod install;
+    mod recipes;
+    mod rules;
+}
+
 /// The subcommands other than `run`, and their advice.
 mod tools {
     pub mod advice;

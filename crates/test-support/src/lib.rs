@@ -48,6 +48,7 @@ mod process;
 mod prometheus;
 mod proxied;
 mod proxy;
+pub mod python_client;
 mod released;
 mod repeated;
 mod replica;

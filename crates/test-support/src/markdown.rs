@@ -1,4 +1,17 @@
-//! A parser for the tables in the manual.
+//! A parser for the tables and code blocks in the manual.
+
+use std::path::Path;
+
+/// Returns the first code block in this language after a heading. A relative path starts at the repository's root.
+#[track_caller]
+pub fn code_block(page: impl AsRef<Path>, heading: &str, language: &str) -> String {
+    let text = std::fs::read_to_string(crate::repository().join(page)).unwrap();
+    let (_, section) = text.split_once(&format!("# {heading}\n")).expect("the page has the heading");
+
+    let opening = format!("{language}\n");
+    let block = section.split("```").find_map(|block| block.strip_prefix(&opening));
+    block.unwrap_or_else(|| panic!("{heading} has no block of {language}")).to_owned()
+}
 
 /// Returns the rows of all tables with this header on a page, without the backticks around each cell.
 #[track_caller]

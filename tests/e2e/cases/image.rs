@@ -1,16 +1,19 @@
 //! Tests the container image in a fully restricted pod, and as a release artifact.
 
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use crate::case::{Case, Stage, not_run};
-use crate::cluster::{Cluster, HOST, IMAGE, must_succeed, package, script};
-use crate::pod::condition;
+use crate::cluster::{Cluster, HOST, IMAGE, must_succeed, package, script, set_up_python};
+use crate::pod::{address, condition, name};
 use crate::release::{LONG, Release, dry_run};
 use test_support::figures::figure;
+use test_support::python_client::run_pip;
 use test_support::wait::{eventually, let_time_pass};
+use test_support::{TempDir, quoted};
 
 /// The image size limit, in bytes.
 const MAX_SIZE: u64 = 15_000_000;
@@ -24,8 +27,9 @@ pub const CASES: &[Case] = &[
     Case::new(
         "image-dist",
         from_dist,
-        "the image and chart in dist/ elect a leader on both backends, also with the proxy",
+        "the image and chart in dist/ elect a leader on both backends, also with the proxy, and the wheel works",
     )
+    .after_installing(set_up_python)
     .in_stage(Stage::Released),
 ];
 
@@ -72,6 +76,22 @@ fn runs_restricted(cluster: &Cluster) {
     cluster.kubectl(&["delete", "pod", "-n", "image", "bare", "--grace-period=5"]);
 }
 
+/// Installs the Python client from a wheel, and asserts that it gets a token from the leader's sidecar alone.
+fn assert_the_wheel_works(release: &Release<'_>, wheel: &Path) {
+    let site = TempDir::new();
+    run_pip(site.path(), &format!("pip install --target . {}", quoted(wheel)));
+
+    let leader = release.next_leader(&[]);
+    for pod in release.pods() {
+        let mut python = Command::new("python3");
+        python.args(["-c", "from redleader_client import leader_token; print(leader_token('work'))"]);
+        python.current_dir(site.path()).env("REDLEADER_URL", format!("http://{}:9797", address(&pod)));
+
+        let printed = must_succeed("the check", python.output().expect("python3 runs"));
+        assert_eq!(printed.trim().parse::<u64>().is_ok(), name(&pod) == leader, "{printed}");
+    }
+}
+
 /// Installs only from dist/, without anything from the sources or another build.
 fn from_dist(cluster: &Cluster) {
     let (dist, version) = (package().join("dist"), env!("CARGO_PKG_VERSION"));
@@ -95,6 +115,7 @@ fn from_dist(cluster: &Cluster) {
         assert_eq!(release.wait_serving(&release.service()), leader);
         let pod = release.pod(&leader).expect("the object exists");
         assert_eq!(pod["spec"]["initContainers"][0]["image"], format!("localhost/released:{version}"));
+        assert_the_wheel_works(&release, &dist.join(format!("redleader_client-{version}-py3-none-any.whl")));
         release.hand_over(&leader);
         assert_ne!(release.wait_serving(&release.service()), leader);
         release.uninstall();

@@ -1,5 +1,6 @@
 //! Mode `all`, in which every replica serves requests, and only the app's background work follows the leader.
 
+mod django;
 mod events;
 mod failures;
 mod site;
@@ -24,6 +25,9 @@ pub const CASES: &[Case] = &[
     Case::new("all-app-fails", failures::app_fails, "the work moves if the leader's app stays down or hangs")
         .soak_only(),
     Case::new("all-password", failures::wrong_password, "a wrong password costs no request, fails Helm and alerts")
+        .soak_only(),
+    Case::new("all-django", django::rollout_and_scale_down, "a site with four workers runs each tick once")
+        .after_installing(django::install)
         .soak_only(),
     Case::new("all-from-label", switches::label, "a release switches from mode label and back").soak_only(),
     Case::new("all-from-gated", switches::gated, "a switch from mode readiness costs no request").soak_only(),

@@ -22,7 +22,8 @@ pub const CASES: &[Case] = &[Case::new(
 const SLOT_SECONDS: u32 = 2;
 
 fn image_archive() -> String {
-    script("worker-image", &[]).trim().to_owned()
+    let example = package().join("examples/singleton");
+    script("python-image", &[&example.to_string_lossy(), "localhost/my-worker:1"]).trim().to_owned()
 }
 
 fn schedule_survives_a_broken_rollout(cluster: &Cluster) {

@@ -6,6 +6,7 @@ mod overlap;
 mod short_tasks;
 mod sidecar;
 mod sockets;
+mod warnings;
 
 use std::path::Path;
 use std::process::Command;
@@ -15,6 +16,7 @@ use rustix::process::Signal;
 
 use self::sidecar::Sidecar;
 use self::sockets::{Relay, Store};
+use test_support::python_client::installed;
 use test_support::{Port, Process, ReplicaOptions, Servers, TempDir, cache, eventually, run, setting, wait_until};
 
 /// Only a failing test waits this long.
@@ -24,6 +26,8 @@ const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 const LOCK: &str = "my-job";
 /// The shortest TTL of which the programs' 2000 ms are at most half.
 const TTL: &str = "4s";
+/// The task of `whileLeading` as the samples have it.
+const LONG_TASK: Units = Units::Task { steps: 100 };
 
 #[test]
 #[ignore = "needs mypy: make test-all"]
@@ -97,9 +101,56 @@ fn python_reading_the_file_of_a_wrapper_never_overlaps() {
     overlap::never_overlaps(&file_reader(), &["sleep", "600"]);
 }
 
-/// Defines the tests of one sample's `whileLeading`. Further arguments name the tests of tasks that throw.
+#[test]
+#[ignore = "needs mypy: make test-all"]
+fn python_warns_once() {
+    warnings::warn_once(&[python(Units::AsDocumented), python(LONG_TASK), python_asyncio(LONG_TASK), file_reader()]);
+}
+
+#[test]
+#[ignore = "needs Go: make test-all"]
+fn go_warns_once() {
+    warnings::warn_once(&[Units::AsDocumented, LONG_TASK].map(go));
+}
+
+#[test]
+#[ignore = "needs a JDK: make soak"]
+fn java_warns_once() {
+    warnings::warn_once(&[Units::AsDocumented, LONG_TASK].map(java));
+}
+
+#[test]
+#[ignore = "needs Node.js and TypeScript: make test-all"]
+fn node_js_warns_once() {
+    warnings::warn_once(&[Units::AsDocumented, LONG_TASK].map(node_js));
+}
+
+#[test]
+#[ignore = "needs .NET: make soak"]
+fn dotnet_warns_once() {
+    warnings::warn_once(&[dotnet(Units::AsDocumented)]);
+}
+
+/// Older versions of Node.js ignore `NODE_USE_ENV_PROXY`.
+#[test]
+#[ignore = "needs Node.js 24 and TypeScript: make soak"]
+fn node_js_24_ignores_the_proxy_of_its_environment() {
+    let nodes = Servers::start(1);
+    let sidecar = Sidecar::start(&long_tasks::lock(&nodes), TTL, &nodes.urls());
+
+    for units in [Units::AsDocumented, LONG_TASK] {
+        let mut project = node_js(units);
+        let path = format!("{}:{}", cache().join("node-24/bin").display(), setting("PATH").unwrap());
+        project.environment.extend([("PATH", path), ("NODE_USE_ENV_PROXY", "1".to_owned())]);
+        assert!(project.check("node --version").starts_with("v24."));
+
+        project.start(&sidecar.address()).wait_for_work(&sidecar, 0);
+    }
+}
+
+/// Defines the tests of one sample's `whileLeading`. Further arguments name the tests in `short_tasks` that apply.
 macro_rules! task_tests {
-    ($module:ident, $sample:ident, $reason:literal $(, $throwing:ident)*) => {
+    ($module:ident, $sample:ident, $reason:literal $(, $short:ident)*) => {
         mod $module {
             use super::long_tasks::{self, CHART_TIMERS};
             use super::short_tasks;
@@ -134,17 +185,11 @@ macro_rules! task_tests {
                 short_tasks::may_return_at_once(super::$sample);
             }
 
-            #[test]
-            #[ignore = $reason]
-            fn may_return_while_a_timer_runs() {
-                short_tasks::may_return_while_a_timer_runs(super::$sample);
-            }
-
             $(
                 #[test]
                 #[ignore = $reason]
-                fn $throwing() {
-                    short_tasks::$throwing(super::$sample);
+                fn $short() {
+                    short_tasks::$short(super::$sample);
                 }
             )*
         }
@@ -152,10 +197,48 @@ macro_rules! task_tests {
 }
 
 // A Go task returns no error, and its panic ends the process.
-task_tests!(go_tasks, go, "needs Go: make test-all");
-task_tests!(node_js_tasks, node_js, "needs Node.js and TypeScript: make test-all", may_throw_once, may_always_throw);
-task_tests!(java_tasks, java, "needs a JDK: make soak", may_throw_once, may_always_throw);
-task_tests!(python_tasks, python, "needs mypy: make test-all", may_throw_once, may_always_throw);
+task_tests!(go_tasks, go, "needs Go: make test-all", may_return_while_a_timer_runs);
+task_tests!(
+    node_js_tasks,
+    node_js,
+    "needs Node.js and TypeScript: make test-all",
+    may_return_while_a_timer_runs,
+    may_throw_once,
+    may_always_throw
+);
+task_tests!(
+    java_tasks,
+    java,
+    "needs a JDK: make soak",
+    may_return_while_a_timer_runs,
+    may_throw_once,
+    may_always_throw
+);
+task_tests!(
+    python_tasks,
+    python,
+    "needs mypy: make test-all",
+    may_return_while_a_timer_runs,
+    may_throw_once,
+    may_always_throw
+);
+// A coroutine has no context through which its return could cancel a timer.
+task_tests!(python_asyncio_tasks, python_asyncio, "needs mypy: make test-all", may_always_throw);
+
+#[test]
+#[ignore = "needs mypy: make test-all"]
+fn python_with_a_blocked_event_loop_exits_before_its_successor_works() {
+    long_tasks::exit_if_stubborn(|_| python_asyncio(Units::ShortTask("blocks")));
+}
+
+#[test]
+#[ignore = "needs mypy: make test-all"]
+fn python_with_a_full_stderr_exits_before_its_successor_works() {
+    const FILL_STDERR: &str = "import fcntl, os\n\
+                               os.dup2(os.pipe()[1], 2)\n\
+                               os.write(2, bytes(fcntl.fcntl(2, fcntl.F_GETPIPE_SZ)))\n";
+    long_tasks::exit_if_stubborn(|units| python_of(&(FILL_STDERR.to_owned() + &source("app.py", units))).with(units));
+}
 
 #[test]
 #[ignore = "needs Node.js and TypeScript: make test-all"]
@@ -171,13 +254,13 @@ fn node_js_leaves_the_global_timers_usable() {
 #[test]
 #[ignore = "needs Go: make test-all"]
 fn go_redsync_replicas_move_to_the_sidecar_by_the_guide() {
-    migration::follow_the_guide(&go(Units::Task { steps: 100 }));
+    migration::follow_the_guide(&go(LONG_TASK));
 }
 
 /// Reads the sources instead of running them, because another process on the host may own the default port.
 #[test]
 fn every_example_defaults_to_the_local_sidecar() {
-    for file in ["app.py", "app.go", "App.java", "app.mjs", "Program.cs"] {
+    for file in ["app.go", "App.java", "app.mjs", "Program.cs"] {
         let has_default = |line: &str| line.contains("REDLEADER_URL") && line.contains("http://127.0.0.1:9797");
         assert!(source(file, Units::AsDocumented).lines().any(has_default), "{file}");
     }
@@ -226,8 +309,22 @@ fn python(units: Units) -> Project {
 }
 
 fn python_of(source: &str) -> Project {
-    let project = Project::of("app.py", source, "python3 -W error app.py");
+    let mut project = Project::of("app.py", source, "python3 -W error app.py");
+    project.environment.push(("PYTHONPATH", installed().display().to_string()));
     project.check("mypy --strict app.py");
+    project
+}
+
+fn python_asyncio(units: Units) -> Project {
+    let mut project = python_of(include_str!("../../programs/python-client/async_app.py")).with(units);
+    // The argument only tells its figures from those of the threaded form.
+    project.program = "python3 -W error app.py asyncio";
+
+    let steps = if let Units::Task { steps } = units { steps } else { 100 };
+    project.environment.push(("STEPS", steps.to_string()));
+    if matches!(units, Units::StubbornTask) {
+        project.environment.push(("TASK", "stubborn".to_owned()));
+    }
     project
 }
 

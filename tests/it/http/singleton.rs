@@ -1,12 +1,12 @@
-//! The programs of docs/guides/singleton-work.md, their obvious but wrong versions, and the README's check.
+//! The programs of docs/guides/singleton-work.md, and their obvious but wrong versions.
 
 mod adapted;
 
 use std::time::Duration;
 
-use test_support::singleton::{Fault, Queue, Trial, assert_each_slot_once, database, python};
+use test_support::singleton::{Fault, Queue, Trial, assert_each_slot_once, database};
 use test_support::wait::wall_micros;
-use test_support::{LONG, PgBouncer, Port, Postgres, ReplicaOptions, Servers, figure, run, scale, wait_until};
+use test_support::{LONG, PgBouncer, Postgres, ReplicaOptions, Servers, figure, scale, wait_until};
 
 /// Returns the shortest TTL that the guide allows in CI, and the default in the soak.
 fn ttl() -> Duration {
@@ -142,29 +142,4 @@ fn a_long_job_that_checks_once_overlaps() {
 #[ignore = "needs Python's libraries: make test-all"]
 fn a_consumer_that_trusts_the_stream_overlaps() {
     assert_flawed("tests/programs/singleton/obvious.py consumer", "overlapping", |trial| trial.overlapping().len());
-}
-
-#[test]
-#[ignore = "needs Python's libraries: make test-all"]
-fn the_check_in_the_readme_ignores_a_proxy_and_survives_a_missing_sidecar() {
-    let code =
-        include_str!("../../../README.md").split("```").find_map(|block| block.strip_prefix("python\n")).unwrap();
-    let nodes = Servers::start(1);
-    let sidecar = ReplicaOptions::new("readme", "a", &nodes.urls()).args(["--ttl=4s"]).start();
-    let closed = Port::claim();
-    let printed = || {
-        let mut command = python();
-        command.args(["-c", &format!("do_work = print\n{}", code.replace("127.0.0.1:9797", &sidecar.address()))]);
-        command.env("http_proxy", format!("http://{}", closed.address())).env_remove("no_proxy").env_remove("NO_PROXY");
-        let output = run("python", command, LONG);
-        assert_eq!(output.code, 0, "{output:?}");
-        output.stdout.trim().to_owned()
-    };
-
-    let token = sidecar.wait_elected(1, LONG).number("token").unwrap();
-    assert_eq!(printed(), token.to_string());
-    sidecar.stop();
-    assert_eq!(printed(), "");
-    sidecar.kill9();
-    assert_eq!(printed(), "");
 }

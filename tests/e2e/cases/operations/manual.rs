@@ -3,6 +3,7 @@
 use crate::cases::tutorial::paste;
 use crate::cluster::package;
 use crate::release::Release;
+use test_support::markdown::code_block;
 use test_support::tutorial::Step;
 
 /// Returns the first block of commands under a heading of a page in `docs`.
@@ -12,8 +13,7 @@ pub fn commands(page: &str, heading: &str) -> String {
 
 /// Returns the first block of YAML under a heading of a page in `docs`.
 pub fn yaml(page: &str, heading: &str) -> String {
-    let text = text_after(page, heading);
-    text.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the section has YAML").to_owned()
+    code_block(package().join("docs").join(page), heading, "yaml")
 }
 
 fn text_after(page: &str, heading: &str) -> String {

@@ -1,0 +1,132 @@
+//! The package in clients/python, as built and installed by pip, and the recipes that the manual gives for it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::File;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use crate::markdown::code_block;
+use crate::{TempDir, assert_safe, cache, repository, run};
+
+/// The period of the recipes' schedules.
+pub const PERIOD: Duration = Duration::from_secs(5);
+/// The heading of the recipe for a Django site without django-apscheduler.
+pub const MEMORY_RECIPE: &str = "A scheduler with its store in memory";
+
+const PIP_TIMEOUT: Duration = Duration::from_mins(3);
+const SOURCES: [&str; 5] =
+    ["pyproject.toml", "README.md", "LICENSE", "redleader_client/__init__.py", "redleader_client/py.typed"];
+
+/// Runs a shell command in which `pip` is that of the tests, and can reach no registry.
+#[track_caller]
+pub fn run_pip(directory: &Path, line: &str) {
+    let mut command = Command::new("bash");
+    command.args(["-ec", &format!("pip() {{ python3 -m pip --disable-pip-version-check \"$@\"; }}\n{line}")]);
+    command.current_dir(directory).env("PYTHONPATH", cache().join("web"));
+    command.env("PIP_NO_INDEX", "1").env("PIP_FIND_LINKS", cache().join("build-backend"));
+
+    let output = run("pip", command, PIP_TIMEOUT);
+    assert_eq!(output.code, 0, "{line}: {}{}", output.stdout, output.stderr);
+}
+
+/// Returns the directory in which the wheel is installed. The first test that needs it builds it for all.
+pub fn installed() -> PathBuf {
+    let sources = repository().join("clients/python");
+    let mut hasher = DefaultHasher::new();
+    SOURCES.map(|file| std::fs::read(sources.join(file)).unwrap()).hash(&mut hasher);
+    let directory = repository().join(format!("target/python-client/{:x}", hasher.finish()));
+
+    std::fs::create_dir_all(&directory).unwrap();
+    let lock = File::open(&directory).unwrap();
+    lock.lock().unwrap();
+    if !directory.join("installed").exists() {
+        run_pip(&sources, &format!("pip wheel --no-deps --wheel-dir {} .", crate::quoted(&directory)));
+        run_pip(&directory, "rm -rf new && pip install --target new ./*.whl && mv new installed");
+    }
+    directory.join("installed")
+}
+
+/// Returns Python with the installed client, the web servers and the database driver.
+pub fn python() -> Command {
+    let paths = [installed(), cache().join("web"), cache().join("singleton")];
+    let mut command = Command::new("python3");
+    command.env("PYTHONPATH", std::env::join_paths(paths).unwrap()).env("PYTHONDONTWRITEBYTECODE", "1");
+    command
+}
+
+/// Returns the site of tests/programs/web in a new directory, with the guide's recipe under this heading in `file`.
+pub fn site_with_recipe(heading: &str, file: &str) -> TempDir {
+    let directory = TempDir::new();
+    let mut copy = Command::new("cp");
+    copy.arg("-r").arg(repository().join("tests/programs/web/myapp")).arg(directory.path());
+    assert_eq!(run("cp", copy, PIP_TIMEOUT).code, 0);
+
+    directory.write(file, &code_block("docs/guides/singleton-work.md", heading, "python"));
+    directory
+}
+
+/// One run of the job in tests/programs/web.
+#[derive(Clone, Debug)]
+pub struct Tick {
+    /// The number of the period in which it began, counted from the epoch.
+    pub period: u64,
+    pub pod: String,
+    pub pid: u32,
+}
+
+/// The runs of the job on all replicas, in the order of their periods.
+#[derive(Debug)]
+pub struct Ticks(pub Vec<Tick>);
+
+impl Ticks {
+    /// Reads the lines `tick SECONDS PID` among these, each of which comes with the name of its pod.
+    pub fn parse(lines: impl IntoIterator<Item = (String, String)>) -> Self {
+        let parse = |(pod, line): (String, String)| {
+            let (seconds, pid) = line.strip_prefix("tick ")?.split_once(' ')?;
+            Some(Tick { period: seconds.parse::<u64>().unwrap() / PERIOD.as_secs(), pod, pid: pid.parse().unwrap() })
+        };
+
+        let mut ticks = Vec::from_iter(lines.into_iter().filter_map(parse));
+        ticks.sort_by_key(|tick| tick.period);
+        Self(ticks)
+    }
+
+    fn by_period(&self) -> BTreeMap<u64, Vec<&Tick>> {
+        let mut periods: BTreeMap<u64, Vec<&Tick>> = BTreeMap::new();
+        for tick in &self.0 {
+            periods.entry(tick.period).or_default().push(tick);
+        }
+        periods
+    }
+
+    /// Returns the number of periods with more than one run.
+    pub fn doubled(&self) -> usize {
+        self.by_period().values().filter(|runs| runs.len() > 1).count()
+    }
+
+    /// Asserts that no period has more than one run.
+    #[track_caller]
+    pub fn assert_none_doubled(&self) {
+        assert!(!self.0.is_empty(), "no tick has run");
+        for runs in self.by_period().values() {
+            // A stalled host can delay one process's run into its next period.
+            let is_one_process = runs.iter().all(|run| run.pod == runs[0].pod && run.pid == runs[0].pid);
+            assert_safe!(is_one_process, "several processes have run one tick: {runs:?}");
+            assert_eq!(runs.len(), 1, "{runs:?}");
+        }
+    }
+}
+
+impl fmt::Display for Ticks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let periods = match (self.0.first(), self.0.last()) {
+            (Some(first), Some(last)) => last.period - first.period + 1,
+            _ => 0,
+        };
+        let lost = periods - self.by_period().len() as u64;
+        write!(f, "{} runs in {periods} periods, {} doubled, {lost} lost", self.0.len(), self.doubled())
+    }
+}
