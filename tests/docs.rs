@@ -105,6 +105,21 @@ fn every_value_of_a_label_is_in_its_table() {
     assert_eq!(first_cells(METRICS, "| kind | cause |"), Kind::ALL.map(Kind::as_str));
 }
 
+#[test]
+fn every_alert_is_in_the_table_with_its_severity_and_runbook() {
+    let rules = std::fs::read_to_string("charts/redleader-monitoring/files/rules.yaml").unwrap();
+    let rules: serde_json::Value = serde_saphyr::from_str(&rules).unwrap();
+    let row = |rule: &serde_json::Value| {
+        let name = rule["alert"].as_str()?;
+        Some([format!("[{name}](../runbooks/{name}.md)"), rule["labels"]["severity"].as_str().unwrap().to_owned()])
+    };
+    let real = BTreeSet::from_iter(rules["groups"][0]["rules"].as_array().unwrap().iter().filter_map(row));
+
+    let rows = table("docs/guides/monitoring.md", "| Alert | Severity | Meaning |");
+    let listed = BTreeSet::from_iter(rows.iter().map(|row| [row[0].clone(), row[1].clone()]));
+    assert_eq!(listed, real, "run make charts");
+}
+
 /// Compares the name, level and fields of every election event above the level `debug`.
 #[test]
 fn every_event_of_the_election_is_in_the_log_s_tables() {

@@ -11,6 +11,8 @@ from states import NO_LEADER, NO_REPLICAS, OTHER_ELECTOR, TWO_LEADERS, above_quo
 @dataclass(frozen=True, kw_only=True)
 class Alert:
     name: str
+    # One line for the table in docs/guides/monitoring.md. Unlike the summary, it has no template.
+    meaning: str
     # The chart's `rules.thresholds` replace the number at the end of an expression.
     expr: str
     wait: str = ""
@@ -87,6 +89,7 @@ ALERTS = (
                 "While acquire attempts fail, a holder does not count if its own pod reports that it does not lead. "
                 "A lock that never had a leader gets 15 minutes, because its images may still be pulled.",
         name="RedleaderNoLeader",
+        meaning="No replica leads, so the work has stopped.",
         expr=f"({in_state(NO_LEADER, SIGNALS)})\nand on ({LOCK}) ({LED} or {LEADERS} offset 15m)",
         wait="1m",
         severity="critical",
@@ -98,6 +101,7 @@ ALERTS = (
     Alert(
         comment="A warning, because the other elector does the work during a migration. Only a Lease names its holder.",
         name="RedleaderHeldByAnotherElector",
+        meaning="A client that is not redleader holds the lock.",
         expr=f"group by ({LOCK}, holder) ({fresh('foreign_holder_info')})\nand on ({LOCK}) {HELD_ELSEWHERE}\n"
              f"or on ({LOCK}) {HELD_ELSEWHERE}",
         wait="5m",
@@ -108,6 +112,7 @@ ALERTS = (
     Alert(
         comment="A warning, because a workload that was scaled to zero or removed looks like one that has failed.",
         name="RedleaderReplicasGone",
+        meaning="Prometheus no longer scrapes any replica of a lock.",
         expr=f"time() - {NO_REPLICAS.condition(SIGNALS)} > 120",
         wait="1m",
         summary=f"All replicas of {NAME} are gone",
@@ -118,6 +123,7 @@ ALERTS = (
     Alert(
         comment="It stays active for five minutes, so that a short overlap is reported too.",
         name="RedleaderTwoLeaders",
+        meaning="Two replicas led at the same time.",
         expr=in_state(TWO_LEADERS, SIGNALS),
         severity="critical",
         summary=f"{VALUE} replicas led {NAME} at once",
@@ -128,6 +134,7 @@ ALERTS = (
     Alert(
         comment="No other alert would report that Prometheus has never scraped a replica.",
         name="RedleaderNotScraped",
+        meaning="Prometheus scrapes no replica of any lock.",
         expr="absent(redleader_is_leader)",
         wait="1h",
         summary="Prometheus scrapes no replica of redleader",
@@ -137,6 +144,7 @@ ALERTS = (
     Alert(
         comment="A rollout of a few replicas causes fewer elections, even if each of them hands over once.",
         name="RedleaderFlapping",
+        meaning="The leader changes too often.",
         expr=f"{ELECTIONS} > 5",
         summary=f"{NAME} changes its leader too often",
         description=f"{FULL_NAME} had at least {VALUE} elections within 15 minutes, and each one restarts the work. "
@@ -148,6 +156,7 @@ ALERTS = (
                 "windows allow 20 minutes for each attempt, which is too slow for RedleaderFlapping. Deleted pods do "
                 "not count, so the rollout of a fix resolves the alert.",
         name="RedleaderAppFailing",
+        meaning="Leaders keep stepping down because their app fails.",
         expr=f"{app_failures('1h')} > 2\nand {app_failures('20m')} > 0",
         summary=f"The app of {NAME} keeps failing",
         description=f"The leaders of {FULL_NAME} stepped down at least {VALUE} times within an hour, because the app "
@@ -159,6 +168,7 @@ ALERTS = (
                 "failures. A rollout that keeps the targets' labels restarts each replica once, so one replica has to "
                 "restart again. Hosts keep their labels in every rollout, and get one more restart.",
         name="RedleaderReplicasRestarting",
+        meaning="The replicas keep restarting.",
         expr=f"{per_lock(restarts('1h'), 'sum')} > 2\nand {per_lock(restarts('20m'), 'sum')} > 0\n"
              f"and on ({LOCK}) ({restarts('1h', STARTED_PODS)} > 1\n  or {restarts('1h')} > 2)",
         summary=f"The replicas of {NAME} keep restarting",
@@ -170,6 +180,7 @@ ALERTS = (
         comment="With the usual timers, an extend times out before its margin is low, so its latency counts too. That "
                 "window is much shorter than the wait, so one stall raises nothing.",
         name="RedleaderExtendMarginLow",
+        meaning="The leader still leads, but its extends are slow or fail.",
         expr=f"{per_lock(slow_extends())}\nor on ({LOCK}) {LATE_EXTENDS} > 0.1",
         wait="5m",
         summary=f"The leader of {NAME} extends its lock late",
@@ -181,6 +192,7 @@ ALERTS = (
         comment="It waits longer than it takes to drain a Kubernetes node and start its pods elsewhere. After a "
                 "second failure, as in a crash loop, a recovery counts only once it has lasted two minutes.",
         name="RedleaderNodeDown",
+        meaning="A Redis node or the Lease is unavailable to at least one replica.",
         expr=f"count by ({PER_NODE}) (max by ({PER_NODE}, pod, instance) (\n  redleader_node_up == 0\n"
              "  or min_over_time(redleader_node_up[2m]) == 0 and resets(redleader_node_up[15m]) > 1\n))",
         wait="10m",
@@ -195,6 +207,7 @@ ALERTS = (
         comment="A Lease, and a list of one or two Redis nodes, never has a spare node. A warning, because one Redis "
                 "node raises it for all of its locks. RedleaderNoLeader pages if the quorum is lost.",
         name="RedleaderQuorumAtRisk",
+        meaning="The lock has no spare Redis node, or no quorum.",
         expr=f"{SPARE} <= 0\nand {above_quorum(ALL, ALL_NODES)} > 0",
         wait="10m",
         summary=NAME + " has {{ if lt $value 0.0 }}no quorum of Redis nodes{{ else }}no spare Redis node{{ end }}",
@@ -206,6 +219,7 @@ ALERTS = (
         comment="kube-state-metrics exports no pod labels by default, so the names of the StatefulSet, its container "
                 "and a Service identify the chart's Redis pods. No placement protects fewer than three of them.",
         name="RedleaderNodesColocated",
+        meaning="The loss of one Kubernetes node would cost the quorum.",
         expr=colocated_nodes(),
         wait="10m",
         summary="The quorum of {{ $labels.statefulset }} depends on one Kubernetes node",
@@ -218,6 +232,7 @@ ALERTS = (
         comment="A restart every minute causes a quarantine for 15 % of the time. A single quarantine that has ended "
                 "raises nothing, however long the TTL is. Replicas that have just started have too few samples.",
         name="RedleaderNodeQuarantined",
+        meaning="A Redis node or the Lease is repeatedly in quarantine.",
         expr=f"max by ({PER_NODE}) (\n"
              "  avg_over_time(redleader_node_quarantined[15m]) and redleader_node_quarantined offset 15m\n"
              "  and (redleader_node_quarantined == 1 or resets(redleader_node_quarantined[15m]) > 1)\n) > 0.1",
@@ -230,6 +245,7 @@ ALERTS = (
     ),
     Alert(
         name="RedleaderEvictionPolicyBad",
+        meaning="A Redis node's memory policy can evict the lock.",
         expr=f"max by ({PER_NODE}) (redleader_node_eviction_policy_bad) == 1",
         wait="5m",
         summary=f"{REDIS_NODE} may evict the lock",
@@ -239,6 +255,7 @@ ALERTS = (
     Alert(
         comment="The window of one minute resolves the alert when the failures stop.",
         name="RedleaderPublishFailing",
+        meaning="A replica cannot publish its role in Kubernetes.",
         expr=f"max by ({PER_POD}, target) (redleader_publish_pending) > 0\n"
              f"or {publish_errors('10m')} > 10\nand {publish_errors('1m')} > 0",
         wait="2m",
@@ -252,6 +269,7 @@ ALERTS = (
         comment="A crash fails the requests in flight only once, so the failures have to continue for five minutes. "
                 "Clients that give up on a held request count only while no other request gets through.",
         name="RedleaderProxyFailing",
+        meaning="The proxy keeps failing requests.",
         expr=f"{proxy_requests('unavailable|failed')} > 0\n"
              f"or {proxy_requests('abandoned')} > 0\nunless {proxy_requests('served|forwarded')} > 0",
         wait="5m",
@@ -265,6 +283,7 @@ ALERTS = (
                 "that does not serve. Pods that have never been ready get 15 minutes, because the app's image may "
                 "still be pulled.",
         name="RedleaderLeaderNotReady",
+        meaning="The lock has no leader that is ready to serve.",
         expr=leader_not_ready(),
         wait="2m",
         severity="critical",
@@ -283,6 +302,7 @@ ALERTS = (
         comment="A standby counts as ready unless it knows better, so wrappers and earlier releases raise nothing. The "
                 "wait allows for a rollout that pulls a large image.",
         name="RedleaderNoReadyStandby",
+        meaning="No standby is ready to take over.",
         expr=f"{per_lock(STANDBYS)}\nunless on ({LOCK}) ({STANDBYS} unless {UNREADY} == 1)",
         wait="15m",
         summary=f"No standby of {NAME} is ready",
@@ -294,6 +314,7 @@ ALERTS = (
         comment="The clock margin is 10 % by default, and 1 % is a hundred times the error of a healthy clock. A Lease "
                 "is excluded, because the API server's clock does not decide when it expires.",
         name="RedleaderClockRateSuspicious",
+        meaning="A Redis node's clock runs faster or slower than a replica's.",
         expr=f"max by ({PER_NODE}) (abs({ALL.replica('node_clock_rate_ratio', REDIS)} - 1)) > 0.01",
         wait="5m",
         summary=f"The clock of {REDIS_NODE} runs at a wrong rate",
@@ -304,6 +325,7 @@ ALERTS = (
     Alert(
         comment="Lists that differ by exactly one Redis node are safe, so their rollout gets half an hour.",
         name="RedleaderListMismatch",
+        meaning="The replicas have different lists of Redis nodes.",
         expr=f"""{per_lock(MISMATCH, "max")} == 1
 unless (
   count by ({LOCK}) (

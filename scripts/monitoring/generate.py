@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""Writes the dashboards and rules of the redleader-monitoring chart. With --check, fails if they are out of date."""
+"""Writes the monitoring chart's dashboards and rules, and the table of alerts. With --check, only compares them."""
 
 import argparse
 import json
@@ -7,11 +7,14 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
+import alert_table
 import fleet
 import overview
 import rules
 
-FILES = Path(__file__).resolve().parents[2] / "charts/redleader-monitoring/files"
+ROOT = Path(__file__).resolve().parents[2]
+FILES = ROOT / "charts/redleader-monitoring/files"
+GUIDE = ROOT / "docs/guides/monitoring.md"
 
 
 def to_json(value: object, indent: str = "") -> str:
@@ -34,12 +37,12 @@ def main() -> None:
     parser.add_argument("--check", action="store_true")
     check = parser.parse_args().check
     outputs = {
-        "dashboards/overview.json": to_json(overview.build()) + "\n",
-        "dashboards/fleet.json": to_json(fleet.build()) + "\n",
-        "rules.yaml": rules.build(),
+        FILES / "dashboards/overview.json": to_json(overview.build()) + "\n",
+        FILES / "dashboards/fleet.json": to_json(fleet.build()) + "\n",
+        FILES / "rules.yaml": rules.build(),
+        GUIDE: alert_table.update(GUIDE.read_text(encoding="utf-8")),
     }
-    for name, text in outputs.items():
-        path = FILES / name
+    for path, text in outputs.items():
         if not check:
             path.write_text(text, encoding="utf-8")
         elif path.read_text(encoding="utf-8") != text:
