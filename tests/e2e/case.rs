@@ -24,6 +24,7 @@ pub struct Case {
     /// True if the case runs only with SCALE=soak, or when it is named.
     pub is_soak_only: bool,
     /// Installs what only this case needs. It runs first, because the cluster's network namespace has no egress.
+    /// It must not start a `Process`, because the first one decides the network namespace of all.
     pub install: Option<fn()>,
     /// The test function, which panics on failure.
     pub run: fn(&Cluster),

@@ -9,14 +9,13 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::markdown::code_block;
-use crate::{TempDir, assert_safe, cache, repository, run};
+use crate::{TempDir, assert_safe, cache, repository};
 
 /// The period of the recipes' schedules.
 pub const PERIOD: Duration = Duration::from_secs(5);
 /// The heading of the recipe for a Django site without django-apscheduler.
 pub const MEMORY_RECIPE: &str = "A scheduler with its store in memory";
 
-const PIP_TIMEOUT: Duration = Duration::from_mins(3);
 const SOURCES: [&str; 5] =
     ["pyproject.toml", "README.md", "LICENSE", "redleader_client/__init__.py", "redleader_client/py.typed"];
 
@@ -28,8 +27,9 @@ pub fn run_pip(directory: &Path, line: &str) {
     command.current_dir(directory).env("PYTHONPATH", cache().join("web"));
     command.env("PIP_NO_INDEX", "1").env("PIP_FIND_LINKS", cache().join("build-backend"));
 
-    let output = run("pip", command, PIP_TIMEOUT);
-    assert_eq!(output.code, 0, "{line}: {}{}", output.stdout, output.stderr);
+    // The cluster cases call this before they enter their network namespace, so it must not start a `Process`.
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// Returns the directory in which the wheel is installed. The first test that needs it builds it for all.
@@ -62,7 +62,7 @@ pub fn site_with_recipe(heading: &str, file: &str) -> TempDir {
     let directory = TempDir::new();
     let mut copy = Command::new("cp");
     copy.arg("-r").arg(repository().join("tests/programs/web/myapp")).arg(directory.path());
-    assert_eq!(run("cp", copy, PIP_TIMEOUT).code, 0);
+    assert!(copy.status().unwrap().success());
 
     directory.write(file, &code_block("docs/guides/singleton-work.md", heading, "python"));
     directory

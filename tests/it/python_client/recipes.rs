@@ -30,6 +30,12 @@ fn a_store_in_memory_runs_each_tick_once_with_preload() {
 }
 
 #[test]
+#[ignore = "needs Python's libraries: make soak"]
+fn a_store_in_memory_runs_each_tick_once_under_gevent() {
+    runs_each_tick_once(Recipe::MemoryStore, &["--worker-class=gevent"]);
+}
+
+#[test]
 #[ignore = "needs Python's libraries and PostgreSQL: make test-all"]
 fn a_shared_store_runs_each_tick_once() {
     runs_each_tick_once(Recipe::SharedStore, &[]);

@@ -1,9 +1,9 @@
 # The image of django.rs, which puts the manual's lines in place of the comment CLIENT.
+# Like the official image, it runs as root.
 FROM python:3.13-slim
 WORKDIR /app
 COPY requirements.txt ./
 RUN pip install --no-cache-dir -r requirements.txt
 # CLIENT
 COPY . ./
-USER 1000
 CMD ["gunicorn", "myapp.wsgi", "--bind=:8080", "--workers=4"]

@@ -39,7 +39,9 @@ fn image_archive() -> String {
 
 pub fn rollout_and_scale_down(cluster: &Cluster) {
     script("cluster", &["import", &image_archive()]);
-    let mut release = Release::new(cluster, "all-django", &["app.port=8080", &format!("app.image={IMAGE}")]);
+    // The README gives this value for an image that runs as root.
+    let values = ["app.port=8080", "podSecurityContext.runAsUser=1000", &format!("app.image={IMAGE}")];
+    let mut release = Release::new(cluster, "all-django", &values);
     release.add_values_file(&example_values().to_string());
     let witness = Witness::start(cluster, &release.name, "redleader");
     let logs = ContainerLogs::start(cluster, &release.name, "app");
