@@ -48,6 +48,44 @@ fn an_image_that_starts_as_root_gets_its_capabilities() {
 
 #[test]
 #[ignore = "needs Helm"]
+fn the_guide_names_the_values_that_restart_the_redis_pods() {
+    let guide = fs::read_to_string("docs/guides/helm-chart.md").unwrap();
+    let (_, list) = guide.split_once("restarts the Redis pods one at a time:\n\n").unwrap();
+    let (list, _) = list.split_once("\n\n").unwrap();
+    let pod_with = |value: &str| {
+        let manifest = template(&["r", MAIN, "--show-only=templates/nodes-statefulset.yaml", "--set", value]);
+        manifest.split_once("\n  template:").unwrap().1.to_owned()
+    };
+    let default = pod_with("replicas=3");
+
+    for value in [
+        "nodes.podLabels.a=b",
+        "commonLabels.a=b",
+        "commonAnnotations.a=b",
+        "podSpec.schedulerName=a",
+        "imagePullSecrets[0].name=a",
+        "global.imagePullSecrets[0]=a",
+        "global.imageRegistry=a.example",
+        "openshift=true",
+        "ttl=20s",
+        "clockMargin=20%",
+        "quarantine=20s",
+        "renewEvery=1s",
+        "podLabels.a=b",
+        "podAnnotations.a=b",
+        "image.tag=a",
+        "app.image=a",
+        "mode=all",
+        "nodeSelector.a=b",
+        "podSecurityContext.runAsUser=1000",
+    ] {
+        let is_listed = list.split('`').skip(1).step_by(2).any(|name| value.starts_with(name));
+        assert_eq!(pod_with(value) != default, is_listed, "{value}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
 fn an_extra_container_can_mount_the_token() {
     // In this mode, redleader itself needs no token.
     let manifest = render_example(README, "redleader-token", "app.image=web,mode=readiness");

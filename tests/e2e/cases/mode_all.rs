@@ -1,8 +1,10 @@
 //! Mode `all`, in which every replica serves requests, and only the app's background work follows the leader.
 
+mod autoscaler;
 mod django;
 mod events;
 mod failures;
+mod node_loss;
 mod site;
 mod switches;
 mod ticks;
@@ -24,6 +26,10 @@ pub const CASES: &[Case] = &[
         .soak_only(),
     Case::new("all-app-fails", failures::app_fails, "the work moves if the leader's app stays down or hangs")
         .soak_only(),
+    Case::new("all-node-lost", node_loss::leader_lost, "the work moves, and only the lost pod's requests fail")
+        .in_stage(Stage::Reboot)
+        .soak_only(),
+    Case::new("all-autoscaler", autoscaler::fits_the_chart, "the manual's autoscaler names the chart's container"),
     Case::new("all-password", failures::wrong_password, "a wrong password costs no request, fails Helm and alerts")
         .soak_only(),
     Case::new("all-django", django::rollout_and_scale_down, "a site with four workers runs each tick once")

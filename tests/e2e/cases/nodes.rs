@@ -1,7 +1,8 @@
-//! Total loss and rolling restart of the chart's bundled Redis nodes.
+//! The loss and the rolling restart of the chart's bundled Redis nodes.
 
 use std::time::Duration;
 
+use crate::caller::{Caller, call};
 use crate::case::Case;
 use crate::cluster::{Cluster, seconds_since};
 use crate::pod::{leads, name};
@@ -14,6 +15,11 @@ pub const CASES: &[Case] = &[
         "redis-all-down",
         all_down,
         "without Redis nodes no pod is Ready or restarts; a leader is elected by the time that they are Ready again",
+    ),
+    Case::new(
+        "redis-quorum-lost",
+        quorum_lost,
+        "the default install serves with two Redis nodes, has an empty Service with one, and heals by itself",
     ),
     Case::new(
         "redis-rollout",
@@ -45,6 +51,40 @@ fn all_down(cluster: &Cluster) {
     figure("all nodes down", &format!("a leader {took:.1} s after the nodes had started; no restart"));
     assert!(took <= 8.8 + 2.0 + 12.0, "{took} s");
     assert_eq!(release.restarts(), restarts);
+    release.uninstall();
+}
+
+/// Checks the two rows about Redis nodes among the ordinary events of docs/concepts/failure-modes.md.
+fn quorum_lost(cluster: &Cluster) {
+    const TTL: Duration = Duration::from_secs(8);
+    let (release, _) = Release::up(cluster, "redis-quorum", &["app.port=8080", "replicas=2"], 2);
+    release.nodes_rolled_out();
+    let service = release.service();
+    let leader = release.wait_serving(&service);
+
+    let caller = Caller::start(&service);
+    scale(&release, 2);
+    wait_until("one Redis pod is gone", LONG, || release.pods_of("node").len() == 2);
+    stays_true("the leader stays", TTL, || release.leader().as_ref() == Some(&leader));
+    assert_eq!(caller.finish().calls_failed(), 0, "calls have failed with two Redis nodes");
+
+    scale(&release, 1);
+    let slices = format!(
+        "/apis/discovery.k8s.io/v1/namespaces/{0}/endpointslices?labelSelector=kubernetes.io%2Fservice-name%3D{0}",
+        release.name
+    );
+    let is_empty = || {
+        let slices = cluster.list(&slices);
+        let has_none = |slice: &serde_json::Value| slice["endpoints"].as_array().is_none_or(Vec::is_empty);
+        !slices.is_empty() && slices.iter().all(has_none) && call(&service).is_none()
+    };
+    wait_until("the Service is empty", LONG, is_empty);
+    stays_true("no new connection succeeds", TTL, is_empty);
+    assert_eq!(release.leader(), None);
+
+    scale(&release, 3);
+    release.wait_serving(&service);
+    assert_eq!(release.restarts(), 0);
     release.uninstall();
 }
 

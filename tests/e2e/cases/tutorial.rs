@@ -1,4 +1,6 @@
-//! Runs the commands of the README, the Kubernetes tutorial and three guides, as a reader would paste them.
+//! Runs the commands of the README, the Kubernetes tutorial and four guides, as a reader would paste them.
+
+mod upgrade;
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -19,6 +21,9 @@ pub const CASES: &[Case] = &[
     Case::new("readme-gated", follow_the_gated_install, "so does its gated install, and the dashboards show it"),
     Case::new("tutorial", follow_the_tutorial, "the commands of the Kubernetes tutorial print what the page shows"),
     Case::new("gitops-commands", deploy_from_a_pipeline, "the GitOps guide's commands wait for the new revision"),
+    Case::new("upgrade-guide", upgrade::default_install, "the upgrade guide's commands upgrade the last release"),
+    Case::new("upgrade-variants", upgrade::other_installs, "so do those for gated pods, a pinned tag and Helm 3.9")
+        .soak_only(),
 ];
 
 const README: &str = include_str!("../../../README.md");
@@ -168,8 +173,10 @@ impl<'a> Shell<'a> {
         printed
     }
 
+    /// Returns a script in which a program in the shell's directory replaces the cluster's tool of the same name.
     fn script(&self, commands: &str) -> String {
-        format!("KUBECONFIG={}\n{commands}", self.directory.join("kubeconfig").display())
+        let directory = self.directory.path().display();
+        format!("KUBECONFIG={directory}/kubeconfig PATH={directory}:$PATH\n{commands}")
     }
 
     /// Waits until the rollout has ended, every sidecar answers, and the leader is the only Ready pod.
