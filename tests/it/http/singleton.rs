@@ -4,9 +4,9 @@ mod adapted;
 
 use std::time::Duration;
 
-use test_support::singleton::{Fault, Queue, Trial, assert_each_slot_once, database};
+use test_support::singleton::{Fault, Queue, Trial, assert_each_slot_once, database, python};
 use test_support::wait::wall_micros;
-use test_support::{LONG, PgBouncer, Postgres, ReplicaOptions, Servers, figure, scale, wait_until};
+use test_support::{LONG, PgBouncer, Port, Postgres, ReplicaOptions, Servers, figure, run, scale, wait_until};
 
 /// Returns the shortest TTL that the guide allows in CI, and the default in the soak.
 fn ttl() -> Duration {
@@ -142,4 +142,22 @@ fn a_long_job_that_checks_once_overlaps() {
 #[ignore = "needs Python's libraries: make test-all"]
 fn a_consumer_that_trusts_the_stream_overlaps() {
     assert_flawed("tests/programs/singleton/obvious.py consumer", "overlapping", |trial| trial.overlapping().len());
+}
+
+#[test]
+#[ignore = "needs Python's libraries: make test-all"]
+fn the_examples_warn_once_of_a_missing_sidecar_and_of_a_short_ttl() {
+    let nodes = Servers::start(1);
+    let lock = format!("singleton-{}", nodes[0].port());
+    let short_ttl = ReplicaOptions::new(&lock, "a", &nodes.urls()).args(["--ttl=2s", "--node-timeout=400ms"]).start();
+    short_ttl.wait_elected(1, LONG);
+    let closed = Port::claim();
+
+    for (address, text) in [(closed.address(), "no redleader sidecar"), (short_ttl.address(), "TTL to at least 4 s")] {
+        let mut command = python();
+        command.args(["-c", "import leader\nfor _ in range(3): leader.token()"]);
+        command.env("REDLEADER_URL", format!("http://{address}"));
+        let output = run("python", command, LONG);
+        assert_eq!(output.stderr.matches(text).count(), 1, "{output:?}");
+    }
 }
