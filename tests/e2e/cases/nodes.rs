@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::caller::{Caller, call};
+use crate::caller::{Caller, assert_no_call_fails, call};
 use crate::case::Case;
 use crate::cluster::{Cluster, seconds_since};
 use crate::pod::{leads, name};
@@ -63,10 +63,12 @@ fn quorum_lost(cluster: &Cluster) {
     let leader = release.wait_serving(&service);
 
     let caller = Caller::start(&service);
-    scale(&release, 2);
-    wait_until("one Redis pod is gone", LONG, || release.pods_of("node").len() == 2);
-    stays_true("the leader stays", TTL, || release.leader().as_ref() == Some(&leader));
-    assert_eq!(caller.finish().calls_failed(), 0, "calls have failed with two Redis nodes");
+    assert_no_call_fails("the loss of one Redis node", &service, || {
+        scale(&release, 2);
+        wait_until("one Redis pod is gone", LONG, || release.pods_of("node").len() == 2);
+        stays_true("the leader stays", TTL, || release.leader().as_ref() == Some(&leader));
+    });
+    assert_eq!(caller.finish().names(), [leader]);
 
     scale(&release, 1);
     let slices = format!(
