@@ -15,10 +15,8 @@ pub struct EndpointWatch(Process);
 impl EndpointWatch {
     /// Starts watching a release's Service, and returns when the current state has arrived.
     pub fn start(release: &Release<'_>) -> Self {
-        let path = format!("/apis/discovery.k8s.io/v1/namespaces/{}/endpointslices", release.name);
-        let query = format!("watch=true&labelSelector=kubernetes.io%2Fservice-name%3D{}", release.name);
         let mut command = release.cluster.command("kubectl");
-        command.args(["get", "--raw", &format!("{path}?{query}")]);
+        command.args(["get", "--raw", &format!("{}&watch=true", release.endpoint_slices_path())]);
         let watch = Process::start("kubectl get --raw", command);
         eventually("the watch reports the EndpointSlice", LONG, || watch.stdout().into_iter().next());
         Self(watch)

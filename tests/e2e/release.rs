@@ -134,6 +134,12 @@ impl<'a> Release<'a> {
         format!("/api/v1/namespaces/{}/pods?{selector}", self.name)
     }
 
+    /// Returns the API path of the Service's EndpointSlices, which ends in a query.
+    pub fn endpoint_slices_path(&self) -> String {
+        let selector = format!("labelSelector=kubernetes.io%2Fservice-name%3D{}", self.name);
+        format!("/apis/discovery.k8s.io/v1/namespaces/{}/endpointslices?{selector}", self.name)
+    }
+
     /// Returns a pod in the release's namespace.
     pub fn pod(&self, pod: &str) -> Option<Value> {
         self.cluster.get(&self.pod_path(pod))

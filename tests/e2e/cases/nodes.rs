@@ -71,12 +71,8 @@ fn quorum_lost(cluster: &Cluster) {
     assert_eq!(caller.finish().names(), [leader]);
 
     scale(&release, 1);
-    let slices = format!(
-        "/apis/discovery.k8s.io/v1/namespaces/{0}/endpointslices?labelSelector=kubernetes.io%2Fservice-name%3D{0}",
-        release.name
-    );
     let is_empty = || {
-        let slices = cluster.list(&slices);
+        let slices = cluster.list(&release.endpoint_slices_path());
         let has_none = |slice: &serde_json::Value| slice["endpoints"].as_array().is_none_or(Vec::is_empty);
         !slices.is_empty() && slices.iter().all(has_none) && call(&service).is_none()
     };

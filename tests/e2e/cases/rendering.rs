@@ -13,6 +13,7 @@ use crate::cluster::{Cluster, package};
 use crate::pod::name;
 use crate::release::{chart, dry_run, render};
 use drift::assert_no_drift;
+use test_support::markdown::code_block;
 use test_support::{TempDir, figure};
 
 pub const CASES: &[Case] = &[
@@ -92,11 +93,9 @@ fn production_values(cluster: &Cluster) {
     const NAMESPACE: &str = "chart-production";
     cluster.namespace(NAMESPACE);
 
-    let guide = include_str!("../../../docs/guides/helm-chart.md");
-    let (_, section) = guide.split_once("## Going to production\n").expect("the guide has the heading");
-    let block = section.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the section has values");
+    let block = code_block("docs/guides/helm-chart.md", "Going to production", "yaml");
     let directory = TempDir::new();
-    let file = format!("--values={}", directory.write("production.yaml", block).display());
+    let file = format!("--values={}", directory.write("production.yaml", &block).display());
 
     for install in [LABEL, GATED] {
         let manifest =

@@ -113,12 +113,8 @@ fn check(release: &Release<'_>, path: &str, what: &str) {
 
 /// Returns true if the Service sends requests to this pod.
 fn is_endpoint(release: &Release<'_>, pod: &str) -> bool {
-    let path = format!(
-        "/apis/discovery.k8s.io/v1/namespaces/{0}/endpointslices?labelSelector=kubernetes.io%2Fservice-name%3D{0}",
-        release.name
-    );
     let is_ready_pod =
         |endpoint: &Value| endpoint["targetRef"]["name"] == pod && endpoint["conditions"]["ready"] == true;
-    let slices = release.cluster.list(&path);
+    let slices = release.cluster.list(&release.endpoint_slices_path());
     slices.iter().any(|slice| slice["endpoints"].as_array().is_some_and(|all| all.iter().any(is_ready_pod)))
 }

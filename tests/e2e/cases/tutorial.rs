@@ -12,6 +12,7 @@ use crate::cases::monitoring_charts::operator::{self, OperatorCrds};
 use crate::cluster::{Cluster, cache, copy, must_succeed, package};
 use crate::pod::leading;
 use crate::release::{LONG, ONE_NODE, Release};
+use test_support::markdown::code_block;
 use test_support::tutorial::Step;
 use test_support::wait::{eventually, wait_until, within};
 use test_support::{Process, TempDir};
@@ -64,9 +65,7 @@ fn follow_the_default_install(cluster: &Cluster) {
 
 fn follow_the_gated_install(cluster: &Cluster) {
     let mut shell = Shell::new(cluster, "readme");
-    let section = section_of(README, "Gate pods on readiness");
-    let values = section.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the section has values");
-    let saved = shell.directory.write("gated.yaml", values);
+    let saved = shell.directory.write("gated.yaml", &code_block("README.md", "Gate pods on readiness", "yaml"));
 
     // The README tells the reader to add a flag to its install, and the guide spells out the result.
     let [install, _] = readme_steps();
