@@ -21,7 +21,7 @@ initContainers:
         name: "redleader-defaults"
     - configMapRef:
         name: "redleader"
-    image: redleader:0.16.0
+    image: redleader:0.17.0
     lifecycle:
       preStop:
         exec:
