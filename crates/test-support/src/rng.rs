@@ -91,7 +91,7 @@ pub fn scale() -> Scale {
     }
 }
 
-/// Returns the scale for the choice of seeds, servers and releases, from the environment variable `SCALE`.
+/// Returns the scale for the choice of seeds and servers, from the environment variable `SCALE`.
 pub fn selection() -> Scale {
     match setting("SCALE").as_deref() {
         None | Some("ci") => Scale::Ci,
