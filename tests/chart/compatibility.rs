@@ -1,4 +1,4 @@
-//! Checks that values which worked with an earlier release still work.
+//! Checks that unusual values which the charts accept keep their meaning.
 //!
 //! These tests need Helm, but no cluster. `scripts/test charts` installs it and runs them.
 
@@ -14,10 +14,7 @@ pub(crate) const OWN: &str = "tests/fixtures/own-chart";
 
 const APP: &str = "app.image=web,app.port=8080";
 const GUARANTEED: &str = "app.resources.limits.cpu=1,app.resources.limits.memory=1Gi";
-/// The default requests in the values.yaml of charts before 0.4.0.
-const OLD_REQUESTS: &str = "resources.requests.cpu=10m,resources.requests.memory=16Mi";
-/// The library's old defaults, which `helm upgrade --reuse-values` keeps together with the chart's own.
-const REUSED: &str = "redleader-lib.resources.requests.cpu=10m,redleader-lib.resources.requests.memory=16Mi";
+const DEFAULT_REQUESTS: &str = "resources.requests.cpu=10m,resources.requests.memory=16Mi";
 
 /// Returns a command for the Helm that `scripts/e2e/setup` has installed.
 pub(crate) fn helm() -> Command {
@@ -70,33 +67,22 @@ fn a_lease_name_is_ignored_if_the_lease_is_explicitly_disabled() {
 
 #[test]
 #[ignore = "needs Helm"]
-fn old_default_requests_keep_a_pod_guaranteed() {
-    for (chart, values, cpu, memory) in [
-        (MAIN, &[REUSED][..], "100m", "32Mi"),
-        (MAIN, &[REUSED, "resources.limits.memory=64Mi"], "100m", "64Mi"),
-        (MAIN, &[REUSED, "resources.requests.cpu=200m"], "200m", "32Mi"),
-        (MAIN, &[REUSED, "proxy.enabled=true"], "500m", "512Mi"),
-        // A copy of the old values.yaml.
-        (MAIN, &[], "100m", "32Mi"),
-        (OWN, &[], "100m", "32Mi"),
+fn spelled_out_default_requests_keep_a_pod_guaranteed() {
+    for (chart, proxy, cpu, memory) in [
+        (MAIN, "proxy.enabled=false", "100m", "32Mi"),
+        (MAIN, "proxy.enabled=true", "500m", "512Mi"),
+        (OWN, "proxy.enabled=false", "100m", "32Mi"),
     ] {
-        let manifest = render(chart, &[&[APP, GUARANTEED, OLD_REQUESTS], values].concat()).unwrap();
+        let manifest = render(chart, &[APP, GUARANTEED, DEFAULT_REQUESTS, proxy]).unwrap();
         let expected = format!("limits: cpu: {cpu} memory: {memory} requests: cpu: {cpu} memory: {memory}");
-        assert!(manifest.contains(&expected) && !manifest.contains("16Mi"), "{chart} {values:?}: {manifest}");
+        assert!(manifest.contains(&expected) && !manifest.contains("16Mi"), "{chart} {proxy}: {manifest}");
     }
 }
 
 #[test]
 #[ignore = "needs Helm"]
-fn old_default_requests_do_not_change_the_injector() {
-    let nodes = "redis.addresses={a}";
-    assert_eq!(render(INJECTOR, &[nodes, OLD_REQUESTS, REUSED]).unwrap(), render(INJECTOR, &[nodes]).unwrap());
-}
-
-#[test]
-#[ignore = "needs Helm"]
-fn requests_that_the_user_set_to_the_old_defaults_are_not_raised_to_a_higher_limit() {
-    let manifest = render(MAIN, &[APP, GUARANTEED, OLD_REQUESTS, "resources.limits.memory=2Gi"]).unwrap();
+fn requests_that_the_user_set_to_the_defaults_are_not_raised_to_a_higher_limit() {
+    let manifest = render(MAIN, &[APP, GUARANTEED, DEFAULT_REQUESTS, "resources.limits.memory=2Gi"]).unwrap();
     assert!(manifest.contains("memory: 2Gi requests: cpu: 10m memory: 16Mi"), "{manifest}");
 }
 

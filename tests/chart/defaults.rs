@@ -44,29 +44,17 @@ fn the_deletion_cost_follows_the_role_label_unless_it_is_set() {
 
 #[test]
 #[ignore = "needs Helm"]
-fn every_feature_reads_the_version_of_an_image_in_the_same_way() {
-    let digest = format!("sha256:{}", "0".repeat(64));
-    let objects = |tag: &str| render(MAIN, &[APP, &format!("image.tag={tag}")]).unwrap().matches(" kind: ").count();
-    assert_eq!(objects("0.1.0"), objects("latest"));
-    assert!(objects("0.2.0") < objects("0.3.0"));
-
-    for (minor, feature) in [
-        (5, "proxy.enabled=true,proxy.drainTimeout=1s"),
-        (6, "wrap.enabled=true,app.command={a},wrap.stopTarget=auto"),
-        (7, "wrap.enabled=true,app.command={a},wrap.exitOnFailure=true"),
-        (8, "mode=gate,rolloutHandover=true"),
+fn the_image_tag_changes_nothing_but_the_image() {
+    const REDIS: &str = "redis.addresses={a}";
+    for feature in [
+        "proxy.enabled=true,proxy.drainTimeout=1s",
+        "wrap.enabled=true,app.command={a},wrap.exitOnFailure=true,app.readinessProbe.tcpSocket.port=1",
+        "mode=gate,rolloutHandover=true",
     ] {
-        let with_tag = |tag: &str| render(MAIN, &[APP, feature, &format!("image.tag={tag}")]);
-        for suffix in [String::new(), ".1-arm64".into(), format!(".0@{digest}"), format!(".0,image.digest={digest}")] {
-            let error = with_tag(&format!("v0.{}{suffix}", minor - 1)).unwrap_err();
-            assert!(error.contains(&format!("needs redleader 0.{minor}.0")), "{suffix}: {error}");
-        }
-        for tag in ["0.1.0", "0.10.0", "0.20.0", &format!("0.{minor}.0")] {
-            with_tag(tag).unwrap();
-        }
+        let with_tag = |tag: &str| render(MAIN, &[APP, REDIS, feature, &format!("image.tag={tag}")]).unwrap();
+        // The tag of one's own build can look like any version.
+        assert_eq!(with_tag("0.2.0").replace("redleader:0.2.0", "redleader:latest"), with_tag("latest"), "{feature}");
     }
-    // Earlier charts advised a digest for a build of 0.3.0 that has the Lease.
-    render(MAIN, &[&format!("lease.enabled=true,image.tag=0.3.0,image.digest={digest}")]).unwrap();
 }
 
 #[test]

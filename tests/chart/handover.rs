@@ -35,12 +35,7 @@ fn only_a_sidecar_that_cannot_read_its_pod_gets_the_probes() {
         assert_eq!(variable(&manifest, "REDLEADER_APP_STARTUP_PROBE"), startup);
         assert!(manifest.find("name: POD_PROBE_IP").unwrap() < manifest.find(host).unwrap());
 
-        for other in [
-            json!({"mode": "label"}),
-            json!({"mode": "gate"}),
-            json!({"appReady": {"detect": false}}),
-            json!({"image": {"tag": "0.7.0"}}),
-        ] {
+        for other in [json!({"mode": "label"}), json!({"mode": "gate"}), json!({"appReady": {"detect": false}})] {
             assert_eq!(variable(&sidecar(chart, &[&values, &other]).unwrap(), READINESS), Value::Null, "{other}");
         }
     }
@@ -97,7 +92,6 @@ fn the_handover_is_rejected_where_a_rollout_would_hang() {
         (MAIN, json!({"wrap": {"enabled": true}}), "wrap.enabled"),
         (MAIN, json!({"strategy": {"type": "Recreate"}}), "remove the value strategy"),
         (OWN, json!({"workload": {"kind": "StatefulSet"}}), "needs a Deployment"),
-        (MAIN, json!({"image": {"tag": "0.7.0"}}), "0.8.0 or newer"),
         (MAIN, json!({"appReady": {"detect": false}}), "appReady.detect"),
         (MAIN, env("REDLEADER_APP_DETECT", "off"), "app detection"),
         (MAIN, json!({"app": {"port": null, "ports": []}}), "app.port or app.readinessProbe"),
@@ -134,7 +128,6 @@ fn replicas_that_read_their_pods_get_the_selector_of_the_service() {
         (json!({"app": {"port": null, "ports": []}}), false),
         (json!({"appReady": {"detect": false}}), false),
         (json!({"service": {"spec": {"publishNotReadyAddresses": true}}}), false),
-        (json!({"image": {"tag": "0.8.0"}}), false),
     ] {
         let output = sidecar(MAIN, &[&label, &values]).unwrap();
         let expected = is_set.then(|| selector_of_service(&output));

@@ -1,4 +1,4 @@
-//! Consistency checks for the Helm charts: README and schema against `values.yaml`, versions, and old values.
+//! Consistency checks for the Helm charts: README and schema against `values.yaml`, versions, and what they render.
 //!
 //! `make charts` runs them with `UPDATE=1`, which regenerates the files that derive from the charts.
 

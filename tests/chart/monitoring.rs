@@ -74,7 +74,7 @@ fn excluding_an_alert_drops_its_parts_and_keeps_the_released_records() {
         let manifest = excluding("RedleaderLeaderNotReady");
         assert!(!manifest.contains(":bool") && manifest.contains(&format!("record: {RELEASED}")), "{manifest}");
 
-        // Values for 0.9.0 cannot name the parts, which need this record.
+        // The parts need this record, but the user does not have to name them.
         assert!(!excluding(&format!("RedleaderLeaderNotReady,{RELEASED}")).contains(RELEASED));
     }
 }

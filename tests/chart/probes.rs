@@ -35,11 +35,6 @@ fn proxy() -> Value {
     json!({"proxy": {"enabled": true}})
 }
 
-/// Returns the values for an image without the readiness check.
-fn older_image() -> Value {
-    json!({"image": {"tag": "0.6.0"}})
-}
-
 pub(crate) fn env(name: &str, value: &str) -> Value {
     json!({"extraEnv": [{"name": name, "value": value}]})
 }
@@ -116,20 +111,6 @@ fn each_probe_becomes_its_own_check() {
 
 #[test]
 #[ignore = "needs Helm"]
-fn an_older_image_gets_the_readiness_probe_as_its_startup_check() {
-    let probe = json!({"tcpSocket": {"port": 1}});
-    let values = json!({"app": {"readinessProbe": probe}});
-    let digest = format!("sha256:{}", "0".repeat(64));
-    for image in
-        [json!({"tag": "v0.6.0"}), json!({"tag": format!("0.6.0@{digest}")}), json!({"tag": "0.6", "digest": digest})]
-    {
-        let output = render(MAIN, &[&values, &proxy(), &json!({"image": image})]).unwrap();
-        assert_eq!((variable(&output, STARTUP), variable(&output, READINESS)), (probe.clone(), Value::Null), "{image}");
-    }
-}
-
-#[test]
-#[ignore = "needs Helm"]
 fn the_wrapper_exits_on_a_failure_only_if_asked_to() {
     for chart in [MAIN, OWN] {
         for (value, expected) in [(Value::Null, Value::Null), (json!("off"), Value::Null), (json!(true), json!("on"))] {
@@ -141,33 +122,15 @@ fn the_wrapper_exits_on_a_failure_only_if_asked_to() {
 
 #[test]
 #[ignore = "needs Helm"]
-fn a_readiness_probe_never_shortens_the_start_budget_of_an_older_image() {
-    let handler = json!({"port": 1});
-    let readiness = json!({"tcpSocket": handler, "periodSeconds": 20, "timeoutSeconds": 4});
-    for (delay, expected) in
-        [(30, readiness.clone()), (31, json!({"tcpSocket": handler, "initialDelaySeconds": 31, "timeoutSeconds": 4}))]
-    {
-        let liveness = json!({"tcpSocket": {"port": 2}, "initialDelaySeconds": delay, "timeoutSeconds": 9});
-        let values = json!({"app": {"readinessProbe": readiness, "livenessProbe": liveness}});
-        assert_eq!(variable(&render(MAIN, &[&values, &proxy(), &older_image()]).unwrap(), STARTUP), expected);
-    }
-}
-
-#[test]
-#[ignore = "needs Helm"]
 fn the_notes_name_each_probe_that_has_no_effect() {
     let readiness = json!({"app": {"readinessProbe": {"tcpSocket": {"port": 1}}}});
     let startup = json!({"app": {"startupProbe": {"tcpSocket": {"port": 2}}}});
     let check = json!({"proxy": {"startupCheck": "/ready"}});
     let own = json!({"extraEnv": [{"name": STARTUP, "value": r#"{"tcpSocket": {"port": 3}}"#}]});
-    let old = older_image();
     for (values, port, note) in [
         (&[&readiness][..], None, "app.readinessProbe holds no requests with wrap.enabled and without proxy.enabled"),
         (&[&readiness, &proxy()], None, "a later failure does not stop them"),
         (&[&readiness, &env(READINESS, "file:/a")], None, "app.readinessProbe has no effect, because the environment"),
-        (&[&old, &readiness], None, "app.readinessProbe has no effect with wrap.enabled and without proxy.enabled"),
-        (&[&old, &readiness, &proxy()], Some(1), "a later failure has no effect"),
-        (&[&old, &readiness, &startup, &proxy()], Some(2), "has no effect, because app.startupProbe"),
         (&[&startup, &check, &proxy()], None, "app.startupProbe has no effect, because proxy.startupCheck"),
         (&[&startup, &own], Some(3), "app.startupProbe has no effect, because the environment variable"),
     ] {
@@ -199,23 +162,12 @@ fn invalid_probes_are_rejected_with_their_field() {
 #[test]
 #[ignore = "needs Helm"]
 fn checks_that_cannot_work_are_rejected() {
-    let old = json!({"image": {"tag": "0.5.0"}});
     let sidecar = json!({"wrap": {"enabled": false}});
     let target = |target: &str| json!({"wrap": {"stopTarget": target}});
     let exits = json!({"wrap": {"exitOnFailure": true}});
     let check = |text: &str| json!({"proxy": {"enabled": true, "startupCheck": text}});
-    let probe = json!({"app": {"livenessProbe": {"tcpSocket": {"port": 1}}}});
     for (values, expected) in [
-        (&[&old, &probe][..], "app.livenessProbe with wrap.enabled needs redleader 0.6.0"),
-        (&[&old, &target("auto")], "wrap.stopTarget auto needs redleader 0.6.0"),
-        (&[&old, &check(r#"{"tcpSocket": {"port": 1}}"#)], "proxy.startupCheck as JSON needs redleader 0.6.0"),
-        (&[&old, &env(LIVENESS, "file:/a")], "REDLEADER_LIVENESS_CHECK needs redleader 0.6.0"),
-        (&[&old, &env(STARTUP, "file:/a")], "without proxy.enabled needs redleader 0.6.0"),
-        (&[&older_image(), &exits], "wrap.exitOnFailure needs redleader 0.7.0"),
-        (&[&older_image(), &env(EXIT_ON_FAILURE, "on")], "REDLEADER_EXIT_ON_FAILURE needs redleader 0.7.0"),
-        (&[&older_image(), &env(READINESS, "file:/a")], "REDLEADER_READINESS_CHECK needs redleader 0.7.0"),
-        (&[&older_image(), &proxy(), &env(FORWARDED_FOR, "keep")], "FORWARDED_FOR needs redleader 0.7.0"),
-        (&[&sidecar, &exits], "wrap.exitOnFailure is about a command that redleader runs"),
+        (&[&sidecar, &exits][..], "wrap.exitOnFailure is about a command that redleader runs"),
         (&[&sidecar, &env(EXIT_ON_FAILURE, "on")], "it needs wrap.enabled"),
         (&[&sidecar, &env(READINESS, "file:/a")], "with a sidecar, use app.readinessProbe"),
         (&[&env(EXIT_ON_FAILURE, "always")], "must be true or false"),
@@ -232,7 +184,7 @@ fn checks_that_cannot_work_are_rejected() {
         let err = render(OWN, values).expect_err(expected);
         assert!(err.contains(expected), "{expected}: {err}");
     }
-    render(OWN, &[&old, &target("program"), &check("/ready")]).unwrap();
+    render(OWN, &[&target("program"), &check("/ready")]).unwrap();
     render(OWN, &[&sidecar, &proxy(), &env(FORWARDED_FOR, "keep")]).unwrap();
     render(OWN, &[&sidecar, &env(EXIT_ON_FAILURE, "off")]).unwrap();
 }

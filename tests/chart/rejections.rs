@@ -82,8 +82,6 @@ fn invalid_values_are_rejected_with_a_remedy() {
 /// Values in addition to `PROXY`, and the expected part of the error.
 const REJECTED_WITH_PROXY: &[(&str, &str)] = &[
     ("app.port=null", "set app.port or app.ports"),
-    ("image.tag=0.3.0", "needs redleader 0.4.0 or newer"),
-    ("image.tag=0.4.0,proxy.drainTimeout=1s", "proxy.drainTimeout needs redleader 0.5.0 or newer"),
     ("proxy.startupCheck=ready", "must be a path such as /healthz"),
     ("proxy.startupCheck=exec:true", "cannot be exec:… in a sidecar"),
     ("proxy.enabled=false,extraEnv[0].name=REDLEADER_PROXY_STARTUP_CHECK,extraEnv[0].value=/", "needs proxy.enabled"),

@@ -45,7 +45,7 @@ fn a_selector_must_be_a_map_of_labels() {
 /// With any other selector, the Services would have no endpoint until an upgrade has replaced a pod.
 #[test]
 #[ignore = "needs Helm"]
-fn the_default_selector_matches_the_pods_of_earlier_releases() {
+fn the_default_selector_matches_the_running_pods() {
     for (chart, name) in [(MAIN, "redleader"), (OWN, "own-chart")] {
         let manifest = render(chart, &[PROXY]).unwrap();
         let labels = format!(

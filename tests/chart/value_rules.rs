@@ -83,7 +83,7 @@ const KEPT: &[(&str, &str, &str, &str)] = &[
 
 #[test]
 #[ignore = "needs Helm"]
-fn placeholders_and_other_values_that_0_3_0_rendered_are_still_rendered() {
+fn placeholders_and_unusual_spellings_are_rendered() {
     for &(chart, key, text, expected) in KEPT {
         let manifest = render(chart, &[(key, text)]).unwrap_or_else(|error| panic!("{key}: {error}"));
         assert!(manifest.contains(expected), "{key}: {manifest}");

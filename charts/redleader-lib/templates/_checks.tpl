@@ -80,7 +80,7 @@
         "app.lifecycle cannot be used with wrap.enabled, where a standby has no running app and the container's "
         "hooks are redleader's: leave it out, or use wrap.onElected, wrap.onSteppedDown and wrap.stopSignal") -}}
     {{- end -}}
-    {{- include "redleader.checkWrapped" . -}}
+    {{- include "redleader.checkWrappedProbes" . -}}
   {{- else -}}
     {{- $wrapperKeys := list
       "exitOnFailure" "onLost" "stopSignal" "stopTarget" "onElected" "onSteppedDown" "hookTimeout" -}}

@@ -2,7 +2,7 @@
 
 {{/*
 Returns `redleader.resources` with the proxy's defaults. A template cannot tell whether the memory limit of 32Mi comes
-from values.yaml, from an older release's values or from the user, so it always counts as the default.
+from values.yaml or from the user, so it always counts as the default.
 */}}
 {{- define "redleader.proxyResources" -}}
   {{- $requests := dict "cpu" "100m" "memory" "32Mi" -}}

@@ -34,7 +34,7 @@
   {{- end -}}
 
   {{- $groupings := regexFindAll "by \\([^)]*\\)" .file -1 | join "" | replace "by (cluster" .clusterLabel -}}
-  {{- /* Earlier charts accept `statefulset`, so the one alert that needs this label keeps its own instead. */ -}}
+  {{- /* `statefulset` is allowed, because the one alert that needs this label keeps its own value. */ -}}
   {{- range $label := without (regexFindAll "\\w+" $groupings -1) "statefulset" -}}
     {{- if hasKey ($.additionalRuleLabels | default dict) $label -}}
       {{- fail (print "rules.additionalRuleLabels." $label ": the rules tell alerts apart by this label, "

@@ -167,8 +167,7 @@ A container that exits takes its pod out of the Service, so give a worker that c
 The lock is a Lease: there is no leader during an API server outage. The Lease is kept after an uninstall.
     {{- if lt (include "redleader.milliseconds" .Values.ttl | int64) 15000 }}
 {{ print "With ttl " .Values.ttl ", a leader survives only short API server outages. "
-  "A Lease defaults to 15s, but `--reuse-values` keeps the ttl of an older release: "
-  "see docs/guides/lease-backend.md#api-server-outages." }}
+  "A Lease defaults to 15s: see docs/guides/lease-backend.md#api-server-outages." }}
     {{- end }}
   {{- else if eq $count 1 -}}
 There is only one Redis node: while it is unavailable, there is no leader.

@@ -6,7 +6,7 @@
 {{- /* The admission policy forbids the pods' own service account to give another pod the leader role. */}}
 {{- $isForbidden := and .Values.admissionPolicy.enabled (not .Values.serviceAccount.create) -}}
 
-{{- if and .Values.labelLeader.enabled $isNeeded (not $isForbidden) (include "redleader.asksForWorkload" .) }}
+{{- if and .Values.labelLeader.enabled $isNeeded (not $isForbidden) .Values.rbac.create }}
   {{- $selector := list -}}
   {{- range $key, $value := include "redleader.selectorLabels" . | fromYaml -}}
     {{- $selector = append $selector (printf "%s=%s" $key $value) -}}

@@ -23,7 +23,7 @@
     {{- $_ := set $hookPod "annotations" (dict "argocd.argoproj.io/hook" "Skip") -}}
   {{- end -}}
 
-  {{- if include "redleader.asksForWorkload" . }}
+  {{- if .Values.rbac.create }}
     {{- $_ := set $hookPod "rules" (include "redleader.waitRules" .) }}
     {{- include "redleader.hookAccess" $hookPod }}
 ---

@@ -1,5 +1,5 @@
 {{- $hookPod := dict "context" . "name" (printf "%s-test" (include "redleader.fullname" .)) "hook" "test" -}}
-{{- if include "redleader.asksForWorkload" . }}
+{{- if .Values.rbac.create }}
   {{- $_ := set $hookPod "rules" (include "redleader.waitRules" .) }}
   {{- include "redleader.hookAccess" $hookPod }}
 ---
