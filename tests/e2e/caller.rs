@@ -1,6 +1,5 @@
 //! A client that continuously calls the Service from outside the pods, and records which pod answers.
 
-use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::ops::Range;
@@ -18,9 +17,6 @@ pub const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Minimum time between two leaderships of one replica. The cooldown after a resign is much longer.
 const REELECTION_MILLIS: u64 = 3000;
-
-/// Maximum time for which an excused pod may answer after its successor has begun to: a few readiness probes.
-pub const LATE_ANSWER_MILLIS: u64 = 5000;
 
 /// Minimum time between two answers that indicates a failed call.
 const FAILED_CALL_MILLIS: u64 = 400;
@@ -40,16 +36,8 @@ pub struct Answer {
 pub struct Caller {
     answers: Option<Repeated<Vec<Answer>>>,
     began: u64,
-    check: Check,
-}
-
-/// The assertion that a [`Caller`] makes when it ends.
-enum Check {
-    Nothing,
-    /// No two pods answered in turn.
-    Exclusive,
-    /// The same, apart from the late answers of pods that are not in this list: see [`CallLog::without_late_answers`].
-    ExcusingAllBut(Vec<String>),
+    /// True if no two pods may answer in turn.
+    is_checked: bool,
 }
 
 impl Drop for Caller {
@@ -72,15 +60,7 @@ impl Caller {
     /// Starts calling this address, with a new connection for each call.
     pub fn start(address: &str) -> Self {
         let mut caller = Self::unchecked(address);
-        caller.check = Check::Exclusive;
-        caller
-    }
-
-    /// Like [`Self::start`], for a rollback to a release whose leader may answer until its next probe. Only the pods
-    /// that the rollback starts are excused, and not those in `current`.
-    pub fn excusing_all_but(address: &str, current: Vec<String>) -> Self {
-        let mut caller = Self::unchecked(address);
-        caller.check = Check::ExcusingAllBut(current);
+        caller.is_checked = true;
         caller
     }
 
@@ -104,7 +84,7 @@ impl Caller {
                 answers.push(Answer { sent, received: boot_ms(), name });
             }
         });
-        Self { answers: Some(answers), began: boot_ms(), check: Check::Nothing }
+        Self { answers: Some(answers), began: boot_ms(), is_checked: false }
     }
 
     /// Stops calling and returns the results.
@@ -117,44 +97,15 @@ impl Caller {
     fn end(&mut self) -> CallLog {
         let answers = self.answers.take().map(Repeated::finish).unwrap_or_default();
         let seen = CallLog { answers, began: self.began, ended: boot_ms() };
-        let overlap = match &self.check {
-            Check::Nothing => return seen,
-            Check::Exclusive => seen.overlap(),
-            Check::ExcusingAllBut(current) => {
-                seen.without_late_answers(|name| current.iter().all(|pod| pod != name)).overlap()
-            }
-        };
-        assert_safe!(overlap == 0, "two pods answered in turn for {overlap} ms: {:?}", seen.names());
+        if self.is_checked {
+            let overlap = seen.overlap();
+            assert_safe!(overlap == 0, "two pods answered in turn for {overlap} ms: {:?}", seen.names());
+        }
         seen
     }
 }
 
 impl CallLog {
-    /// Removes the answers that an excused pod gave within [`LATE_ANSWER_MILLIS`] of its successor's first answer. A
-    /// late answer of any other pod stays, even if its successor is excused.
-    pub fn without_late_answers(&self, is_excused: impl Fn(&str) -> bool) -> Self {
-        let mut replaced_at: BTreeMap<&str, u64> = BTreeMap::new();
-        let mut last_answered: BTreeMap<&str, u64> = BTreeMap::new();
-        let mut leader: Option<&str> = None;
-        let mut answers = Vec::new();
-        for answer in &self.answers {
-            let name = answer.name.as_str();
-            let previous = last_answered.insert(name, answer.sent);
-            // A pod that answers for the first time, or after a long silence, has been elected.
-            if previous.is_none_or(|previous| answer.sent - previous >= REELECTION_MILLIS) {
-                if let Some(former) = leader.replace(name) {
-                    replaced_at.insert(former, answer.received);
-                }
-                replaced_at.remove(name);
-            }
-            let is_late = replaced_at.get(name).is_some_and(|at| answer.sent < at + LATE_ANSWER_MILLIS);
-            if !(is_late && is_excused(name)) {
-                answers.push(answer.clone());
-            }
-        }
-        Self { answers, began: self.began, ended: self.ended }
-    }
-
     /// Returns the longest time without an answer, in milliseconds.
     pub fn gap(&self) -> u64 {
         let starts = std::iter::once(self.began).chain(self.answers.iter().map(|answer| answer.received));

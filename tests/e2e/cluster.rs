@@ -53,9 +53,7 @@ impl Cluster {
             script("cluster", &["up"]);
             figure("cluster", &format!("two nodes Ready after {:.1} s", seconds_since(began)));
             images(&root);
-            for released in Released::tested() {
-                import(&root, released);
-            }
+            import_last_release(&root);
         }
         let netns = Path::new("/run/netns").join(root.file_name().expect("the cluster's directory has a name"));
         enter(&netns).unwrap_or_else(|err| panic!("{}: {err}", netns.display()));
@@ -262,7 +260,7 @@ fn images(root: &Path) {
     rustc.args(["--edition", "2024", "-O", "-C", "target-feature=+crt-static", "-C", "strip=symbols"]);
     rustc.args(["--target", &host(), "-o"]).arg(web.join("web")).arg(package().join("tests/e2e/web/web.rs"));
     must_succeed("rustc", rustc.output().expect("rustc is there"));
-    copy_libraries_of_releases(&web);
+    copy_libraries_of_last_release(&web);
     for name in [WEB, WEB_2] {
         image(name, &web, "/web");
     }
@@ -271,11 +269,12 @@ fn images(root: &Path) {
     image(NODE, &node, "/bin/redis-server");
 }
 
-/// Imports an earlier release's image, if this checkout's history contains the release. It uses the binary that `make
+/// Imports the last release's image, if this checkout's history contains the release. It uses the binary that `make
 /// test-all` built, and otherwise runs the full image build, which takes minutes.
-fn import(root: &Path, released: Released) {
+fn import_last_release(root: &Path) {
+    let released = Released::newest();
     if let Some(program) = released.binary() {
-        let directory = root.join(released.name);
+        let directory = root.join(released.version);
         copy_with_libraries(&program, &directory, "redleader");
         image(&released.image(), &directory, "/redleader");
         return;
@@ -330,9 +329,9 @@ pub fn copy_with_libraries(program: &Path, root: &Path, place: &str) {
     copy_libraries(program, root);
 }
 
-/// Lets the wrappers of earlier releases, which are dynamically linked, run in this root file system.
-pub fn copy_libraries_of_releases(root: &Path) {
-    for program in Released::tested().into_iter().filter_map(Released::binary) {
+/// Lets the wrapper of the last release, which is dynamically linked, run in this root file system.
+pub fn copy_libraries_of_last_release(root: &Path) {
+    if let Some(program) = Released::newest().binary() {
         copy_libraries(&program, root);
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! * `case`, `cases`: the test runner and the cases.
 //! * `cluster`: the control plane, Kubernetes nodes, images and API client.
-//! * `release`, `released`: a Helm release, and earlier versions of the chart.
+//! * `release`, `released`: a Helm release, and the chart of the last release.
 //! * `pod`, `node`: queries on a replica's pod and on a Redis node.
 //! * `foreign`, `workload`: a third-party chart, and a workload that got the sidecar without our chart.
 //! * `bench`: Redis nodes without replicas, for cases that start their own pods.

@@ -1,4 +1,4 @@
-//! The charts of earlier releases, from the history of this checkout.
+//! The sources and charts of a release, from the history of this checkout.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use test_support::Released;
 
 /// Returns the sources of a release, or skips the case.
 pub fn root_of(released: Released) -> PathBuf {
-    released.sources().unwrap_or_else(|| not_run("with the history of earlier releases: git fetch --unshallow"))
+    released.sources().unwrap_or_else(|| not_run("with the history of the last release: git fetch --unshallow"))
 }
 
 /// Returns the chart of a release, or skips the case.

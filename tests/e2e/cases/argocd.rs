@@ -152,10 +152,10 @@ fn each_change(managed: &mut Managed<'_>) {
     }
 }
 
-/// Follows the advice of 0.13.0, and so shows that the other cases can fail.
+/// Leaves the hooks on, and so shows that the other cases can fail.
 fn with_hooks(cluster: &Cluster) {
-    let advice = "mode=label,lock=redleader:production/my-app,nodes.existingSecret=own";
-    let mut managed = Managed::new(cluster, "argocd-hooks", &[advice, "wait.enabled=true,labelLeader.enabled=true"]);
+    let values = "mode=label,lock=redleader:production/my-app,nodes.existingSecret=own";
+    let mut managed = Managed::new(cluster, "argocd-hooks", &[values, "wait.enabled=true,labelLeader.enabled=true"]);
     managed.app.kubectl("create secret generic own --from-literal=password=secret");
     managed.commit();
     managed.settle();

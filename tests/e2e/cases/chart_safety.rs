@@ -19,7 +19,7 @@ pub const CASES: &[Case] = &[
     Case::new(
         "chart-to-label",
         to_label,
-        "a 0.2.0 release switches from readiness to label with one handover, and otherwise keeps its mode",
+        "the last release switches from readiness to label with one handover, and otherwise keeps its mode",
     ),
     Case::new(
         "chart-nodes-ready",
@@ -63,10 +63,11 @@ pub const OFFLINE_REPLICA: [&str; 4] = [
 ];
 
 fn lock_setting_changes(cluster: &Cluster) {
-    let oldest = chart_of(Released::oldest());
+    let last = Released::newest();
+    let old_chart = chart_of(last);
     let current = chart();
     let release = Release::new(cluster, "chart-lock", &OFFLINE_REPLICA);
-    accepted(&release, &oldest, &[&tag(&Released::oldest().image())]);
+    accepted(&release, &old_chart, &[&tag(&last.image())]);
 
     // Each of these changes would let an old and a new replica lead at once.
     let renamed = ["from redleader:chart-lock/chart-lock to another", "allReplicasStopped=true"];
@@ -109,7 +110,7 @@ fn lock_setting_changes(cluster: &Cluster) {
 
 /// Copies the fixture chart and the library, and changes the workload's kind and name.
 fn own_chart(cluster: &Cluster, root: &Path, kind: &str) -> PathBuf {
-    let version = if root == package() { "new" } else { "first" };
+    let version = if root == package() { "new" } else { "old" };
     let chart = cluster.root().join(format!("chart-own-{version}-{kind}"));
     std::fs::create_dir_all(chart.join("templates")).expect("the directory is writable");
     std::fs::create_dir_all(chart.join("charts")).expect("the directory is writable");
@@ -123,10 +124,8 @@ fn own_chart(cluster: &Cluster, root: &Path, kind: &str) -> PathBuf {
     template = template.replace("name: {{ include \"redleader.fullname\" $redleader", "name: {{ \"mine\"");
     template = template.replace("kind: Deployment", &format!("kind: {kind}"));
     if kind == "StatefulSet" {
-        // The Deployment's strategy in the old and the current fixture.
-        for strategy in ["strategy: {type: Recreate}", "{{- include \"redleader.rollout\" $redleader | nindent 2 }}"] {
-            template = template.replace(strategy, "serviceName: mine");
-        }
+        let strategy = "{{- include \"redleader.rollout\" $redleader | nindent 2 }}";
+        template = template.replace(strategy, "serviceName: mine");
     }
     std::fs::write(chart.join("templates/app.yaml"), template).expect("the directory is writable");
 
@@ -138,27 +137,25 @@ fn own_chart(cluster: &Cluster, root: &Path, kind: &str) -> PathBuf {
 }
 
 fn user_charts(cluster: &Cluster) {
-    let oldest_root = root_of(Released::oldest());
+    let old_root = root_of(Released::newest());
     let another_lock = "redleader.lock=another";
 
     for kind in ["Deployment", "StatefulSet"] {
-        let oldest = own_chart(cluster, &oldest_root, kind);
+        let old_chart = own_chart(cluster, &old_root, kind);
         let current = own_chart(cluster, package(), kind);
         let mut release = Release::new(cluster, &format!("chart-own-{}", kind.to_lowercase()), &[]);
         release.values.clear();
-        accepted(&release, &oldest, &[]);
+        accepted(&release, &old_chart, &[]);
 
         // The library finds the running workload, although the values do not name it.
         let hint = format!("if {kind} mine is another workload, name this one in workload.kind and workload.name");
         for change in [another_lock, "redleader.ttl=11s", "redleader.redis.addresses={a.example}"] {
             rejected(&release, &current, &[change], &[&hint]);
-            // Control: 0.2.0 accepts the change.
-            must_succeed("0.2.0", put(&release, &oldest, &[change], &["--dry-run=server"]));
-        }
 
-        // Another workload in the same release is checked separately.
-        let other_workload = [another_lock, "redleader.workload.name=other"];
-        must_succeed("another workload", put(&release, &current, &other_workload, &["--dry-run=server"]));
+            // Control: another workload in the same release is checked separately, and may have these values.
+            let other_workload = [change, "redleader.workload.name=other"];
+            must_succeed("another workload", put(&release, &current, &other_workload, &["--dry-run=server"]));
+        }
 
         // Naming the running workload does not make the change safe.
         accepted(&release, &current, &[]);
@@ -227,20 +224,26 @@ fn nodes_are_ready_when_they_vote(cluster: &Cluster) {
     release.uninstall();
 }
 
-/// Upgrades from 0.2.0, which sets no role labels, while a caller watches the Service.
+/// Upgrades gated pods of the last release, which have no role labels, while a caller watches the Service.
 fn to_label(cluster: &Cluster) {
-    let oldest = chart_of(Released::oldest());
+    let last = Released::newest();
+    let old_chart = chart_of(last);
     let release = Release::new(cluster, "chart-to-label", &["app.port=8080"]);
     let witness = Witness::start(cluster, &release.name, "redleader");
-    accepted(&release, &oldest, &[&tag(&Released::oldest().image())]);
-    release.settle(3);
+    accepted(&release, &old_chart, &["mode=readiness", &tag(&last.image())]);
+    assert_eq!(release.role(&release.settle(3)), None, "only the hook can label the running leader");
 
     // Without a mode in the values, the release keeps its mode.
-    let manifest = must_succeed("a dry run", put(&release, &chart(), &[], &["--dry-run=server"]));
-    assert!(manifest.contains("redleader.dev/mode: readiness"), "{manifest}");
+    let assert_keeps_mode = |what: &str, flags: &[&str]| {
+        let manifest = must_succeed(what, put(&release, &chart(), &[], &[&["--dry-run=server"], flags].concat()));
+        assert!(manifest.contains("redleader.dev/mode: readiness"), "{what}: {manifest}");
+    };
+    assert_keeps_mode("no values", &[]);
+    assert_keeps_mode("the old values", &["--reuse-values"]);
 
-    // The old values lack the sections that were added since.
-    must_succeed("old values", put(&release, &chart(), &[], &["--reuse-values", "--dry-run=server"]));
+    // A workload of the user's own chart may lack the annotation, and then its pod template shows the mode.
+    cluster.kubectl(&["annotate", "-n", &release.name, "deployment/chart-to-label", "redleader.dev/mode-"]);
+    assert_keeps_mode("no annotation", &[]);
 
     let leader = upgraded(&release, "readiness to label", &["mode=label"]);
     wait_until("all replicas are Ready", LONG, || release.ready().len() == 3);

@@ -9,7 +9,6 @@ use crate::cases::rendering::served;
 use crate::cluster::{Cluster, must_succeed, package};
 use crate::pod::name;
 use crate::release::{chart, render};
-use test_support::Released;
 use test_support::figures::figure;
 
 pub const CASES: &[Case] = &[
@@ -134,12 +133,12 @@ fn duplicate_env_vars(cluster: &Cluster) {
         };
         assert_eq!(value("REDLEADER_LOG_LEVEL"), "debug");
         assert_eq!(value("POD_NAME"), if wrap { "the app's" } else { "mine" });
-        // Control: 0.2.0 renders duplicates from the same values.
-        if let Some(first) = Released::oldest().sources() {
-            let err = objects(cluster, &first.join("charts/redleader"), "r", &values, &["--server-side"]);
-            let err = err.expect_err("0.2.0 renders duplicate names");
-            assert!(err.contains("duplicate"), "{err}");
-        }
+
+        // Control: the API server rejects a name that is rendered twice.
+        let manifest = render(cluster, &chart(), &["r", "-n", NAMESPACE, "--set-json", &values.to_string()]).unwrap();
+        let with_duplicate = manifest.replace("REDLEADER_LOG_LEVEL", "POD_NAME");
+        let err = served(cluster, NAMESPACE, &with_duplicate, &["--server-side"]).expect_err("a duplicate name");
+        assert!(err.contains("duplicate"), "{err}");
     }
     figure("duplicate environment variables", "each is rendered once, with the last value");
 }

@@ -1,17 +1,15 @@
-//! Upgrades from earlier versions to this one, and back, while replicas run.
+//! Upgrades from the last release to this one, and back, while replicas run.
 
 mod lease;
 mod values;
 
 use std::path::Path;
-use std::thread;
 use std::time::Duration;
 
 use crate::argocd::Application;
-use crate::caller::{Answer, CallLog, Caller, LATE_ANSWER_MILLIS};
-use crate::case::{Case, Stage, reduced_in_ci};
+use crate::caller::{CallLog, Caller};
+use crate::case::{Case, Stage, in_parallel, sample};
 use crate::cluster::{Cluster, IMAGE, must_succeed};
-use crate::pod;
 use crate::release::{LONG, ONE_NODE, Release, chart};
 use crate::released::{chart_of, tag};
 use crate::witness::Witness;
@@ -23,7 +21,7 @@ pub const CASES: &[Case] = &[
     Case::new(
         "upgrade-releases",
         every_mode,
-        "earlier releases upgrade to this one and roll back in each mode, without two leaders",
+        "the last release upgrades to this one and rolls back in each mode, without two leaders",
     ),
     Case::new(
         "upgrade-gitops",
@@ -34,18 +32,13 @@ pub const CASES: &[Case] = &[
     Case::new(
         "upgrade-lease-record",
         lease::both_directions,
-        "earlier releases and this build read each other's held, released and reserved Lease",
+        "the last release and this build read each other's held, released and reserved Lease",
     )
     .in_stage(Stage::Trials),
-    Case::new(
-        "upgrade-excuse",
-        only_late_answers_are_excused,
-        "the check of a rollback to 0.2.0 finds every other overlap",
-    ),
     Case::new("upgrade-values", values::still_accepted, "the charts still accept every released value"),
 ];
 
-/// A deployment configuration of an earlier version.
+/// A deployment configuration of the last release.
 struct Setup {
     name: &'static str,
     values: &'static [&'static str],
@@ -53,14 +46,13 @@ struct Setup {
     container: &'static str,
 }
 
-const SETUPS: [Setup; 4] = [
+const SETUPS: [Setup; 5] = [
     Setup { name: "readiness", values: &["app.port=8080", "mode=readiness"], container: "redleader" },
     Setup { name: "label", values: &["app.port=8080", "mode=label"], container: "redleader" },
     Setup { name: "gate", values: &["app.port=8080", "mode=gate"], container: "redleader" },
     Setup { name: "wrap", values: &["app.port=8080", "wrap.enabled=true", "app.command={/web}"], container: "app" },
+    Setup { name: "lease", values: &["app.port=8080", "lease.enabled=true"], container: "redleader" },
 ];
-
-const LEASE: Setup = Setup { name: "lease", values: &["app.port=8080", "lease.enabled=true"], container: "redleader" };
 
 /// Values that a long-lived release typically accumulates.
 const USUAL: [&str; 6] = [
@@ -72,43 +64,28 @@ const USUAL: [&str; 6] = [
     "networkPolicy.enabled=true,monitoring.dashboards.enabled=true",
 ];
 
-/// Returns the setups in which a release is upgraded. SCALE=ci takes a sidecar on each backend and the wrapper for the
-/// newest release, and the default mode for the oldest.
-fn setups_of(release: Released) -> Vec<&'static Setup> {
-    let in_ci: &[&str] = if release == Released::oldest() { &["readiness"] } else { &["label", "wrap", "lease"] };
-    let supported = SETUPS.iter().chain(release.has("lease").then_some(&LEASE));
-    supported.filter(|setup| scale() == Scale::Soak || in_ci.contains(&setup.name)).collect()
-}
-
 fn every_mode(cluster: &Cluster) {
-    reduced_in_ci("upgrade-releases in the other modes, and from the releases between the oldest and the newest");
-    let releases: Vec<_> = Released::tested().into_iter().map(|release| (release, chart_of(release))).collect();
-    // Two releases at a time limit the number of pods.
-    for pair in releases.chunks(2) {
-        thread::scope(|scope| {
-            for (from, chart) in pair {
-                scope.spawn(|| assert!(version(cluster, &from.image()).contains(from.version), "{}", from.name));
-                for setup in setups_of(*from) {
-                    scope.spawn(|| upgrade_and_roll_back(cluster, setup, *from, chart));
-                }
-            }
-        });
-    }
+    let last = Released::newest();
+    let old_chart = chart_of(last);
+    let reported = version(cluster, &last.image());
+    assert!(reported.contains(last.version), "the image of {} reports {reported}", last.version);
+
+    // CI takes a sidecar on each backend, and the wrapper.
+    let is_in_ci = |setup: &&Setup| ["label", "wrap", "lease"].contains(&setup.name);
+    let setups = sample("upgrade-releases in the other modes", &SETUPS, is_in_ci);
+    in_parallel(setups, |setup| upgrade_and_roll_back(cluster, setup, last, &old_chart));
 }
 
 fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: &Path) {
-    let name = format!("upgraded-{}-{}", setup.name, from.name.replace('.', "-"));
+    let name = format!("upgraded-{}", setup.name);
     let old_image = from.image();
     let mut release = Release::new(cluster, &name, &[setup.values, &[tag(&old_image).as_str()]].concat());
-    let has_nodes = setup.name != LEASE.name;
-    if from == Released::oldest() {
-        // This is the old default, and an upgrade must keep it.
-        release.values.retain(|value| value != "mode=readiness");
-    } else if has_nodes {
+    let has_nodes = setup.name != "lease";
+    if has_nodes {
         release.values.extend(USUAL.map(str::to_owned));
     }
     if setup.name == "wrap" && scale() == Scale::Ci {
-        // The setup `label` has the restart of three Redis pods, which takes more than a minute in each direction.
+        // The setup `label` has three Redis pods. If a release changes them, their restart takes more than a minute.
         release.values.push(ONE_NODE.to_owned());
     }
     let witness = Witness::start(cluster, &name, setup.container);
@@ -120,20 +97,11 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
     );
     for (to, chart, image) in [("to this version", chart(), IMAGE), ("back", old.to_owned(), old_image.as_str())] {
         release.values.push(tag(image));
-        // A leader of 0.2.0 can lose the lock without notice while the Redis nodes are replaced, and gets requests until
-        // its next probe: see CHANGELOG.md. The logs must still show one leader at a time.
-        let start_caller = |address: &str| {
-            if image == Released::oldest().image() {
-                Caller::excusing_all_but(address, release.all_pods().iter().map(pod::name).collect())
-            } else {
-                Caller::start(address)
-            }
-        };
-        let seen = record_calls(&release, start_caller, || {
+        let seen = record_calls(&release, || {
             must_succeed("helm upgrade", release.put("upgrade", &chart, &[]));
             rolled_out(&release, image);
         });
-        report_upgrade(&format!("{} of {} {to}", setup.name, from.name), &seen);
+        report_upgrade(&format!("{} of {} {to}", setup.name, from.version), &seen);
         if has_nodes {
             release.nodes_rolled_out();
         }
@@ -142,35 +110,19 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
     witness.finish().assert_clean(&format!("{} by the logs", setup.name));
 }
 
-/// Checks the exception in [`upgrade_and_roll_back`] on made-up answers, one every 100 ms.
-fn only_late_answers_are_excused(_: &Cluster) {
-    let overlap = |names: &[&str]| {
-        let answer =
-            |(at, name): (u64, &&str)| Answer { sent: at * 100, received: at * 100 + 1, name: (*name).to_owned() };
-        let seen = CallLog { answers: (0..).zip(names).map(answer).collect(), began: 0, ended: 0 };
-        assert!(seen.overlap() > 0, "{names:?} has no overlap to excuse");
-        seen.without_late_answers(|name| name.starts_with("old")).overlap()
-    };
-    assert_eq!(overlap(&["new", "old-a", "old-b", "old-a", "old-b", "old-a", "old-b"]), 0);
-    assert!(overlap(&["new-a", "new-b", "new-a", "new-b", "old"]) > 0, "two pods of this build");
-    assert!(overlap(&["new", "old", "new", "old"]) > 0, "this build answers after a leader of 0.2.0 has begun to");
-    let too_long = ["old-a", "old-b"].repeat(usize::try_from(LATE_ANSWER_MILLIS / 100).unwrap());
-    assert!(overlap(&too_long) > 0, "a leader of 0.2.0 answers for longer than its probes explain");
-}
-
 /// Upgrades under Argo CD, which renders without cluster access, with the guide's hook for the switch.
 fn gitops_upgrade(cluster: &Cluster) {
-    let first = chart_of(Released::oldest());
-    let values = ["labelLeader=null", "nodes.existingSecret=nodes", &tag(&Released::oldest().image())];
+    let last = Released::newest();
+    let old_chart = chart_of(last);
+    let values = ["mode=readiness", "nodes.existingSecret=nodes", &tag(&last.image())];
     let mut release = Release::new(cluster, "upgraded-gitops", &values);
     cluster.kubectl(&["create", "secret", "generic", "nodes", "-n", &release.name, "--from-literal=password=secret"]);
     let witness = Witness::start(cluster, &release.name, "redleader");
     let mut application = Application::new(&release);
-    application.sync(&release, &first);
+    application.sync(&release, &old_chart);
     release.settle(3);
-    release.values.retain(|value| value != "labelLeader=null");
     release.values.extend([tag(IMAGE), "mode=label,labelLeader.enabled=true".into()]);
-    let seen = record_calls(&release, Caller::start, || {
+    let seen = record_calls(&release, || {
         application.sync(&release, &chart());
         rolled_out(&release, IMAGE);
     });
@@ -186,9 +138,9 @@ fn gitops_upgrade(cluster: &Cluster) {
 }
 
 /// Calls the Service from one second before an action until the next leader answers.
-fn record_calls(release: &Release<'_>, start_caller: impl FnOnce(&str) -> Caller, inject: impl FnOnce()) -> CallLog {
+fn record_calls(release: &Release<'_>, inject: impl FnOnce()) -> CallLog {
     release.wait_serving(&release.service());
-    let caller = start_caller(&release.service());
+    let caller = Caller::start(&release.service());
     let_time_pass("baseline calls", Duration::from_secs(1));
     inject();
     release.settle(3);

@@ -17,7 +17,7 @@ pub const CASES: &[Case] = &[
     Case::new("ops-repair", redis::repair, "the runbook repairs the append-only file on a volume").soak_only(),
     Case::new("ops-redis-image", redis::upgrade, "an upgrade that restarts the Redis nodes keeps their quorum")
         .soak_only(),
-    Case::new("ops-redis-ready", redis::readiness, "the Redis pods' later readiness delays no leader, and no upgrade")
+    Case::new("ops-redis-ready", redis::readiness, "the Redis pods' later readiness does not delay the first leader")
         .in_stage(Stage::Idle)
         .soak_only(),
     Case::new("ops-node-lost", node_loss::bundled, "a Kubernetes node fails with one Redis pod, and with two")

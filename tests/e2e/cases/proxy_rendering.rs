@@ -145,7 +145,7 @@ const GRACE_PERIODS: &[(&str, u64)] = &[
     ("proxy.startupCheck=/ready,appReady.grace=2m", 46 + 120),
     // The successor's stop timeout, two hook timeouts and the app's start.
     (WRAP, 46 + 10 + 3 + 60),
-    // 0.4.0 accepted this period.
+    // The user's own period may be shorter than the default.
     ("wrap.enabled=true,app.command={/app},terminationGracePeriodSeconds=46", 46),
 ];
 
@@ -167,11 +167,11 @@ fn settings(cluster: &Cluster) {
     assert_eq!(variables(&main(ALL)), variables(&own));
     assert_eq!(variables(&main(&format!("{ALL},proxy.enabled=false"))), ["unset", "unset", "unset", "on"]);
 
-    let default = main("image.tag=0.4.0");
+    let default = main(PROXY);
     let without_cost = main("publish.deletionCost=false");
     assert_eq!(variables(&default), ["unset", "unset", "unset", "on"]);
     assert_eq!(variables(&without_cost), ["unset"; 4]);
-    // A Role that the user wrote for 0.4.0 therefore allows the new default.
+    // The deletion cost needs no further RBAC permission.
     assert_eq!(find(&default, "Role", "r-redleader")["rules"], find(&without_cost, "Role", "r-redleader")["rules"]);
 
     for &(values, seconds) in GRACE_PERIODS {

@@ -1,22 +1,22 @@
 //! A cluster whose Services follow their pods up to 10 s late, as reported for GKE without Dataplane V2:
 //! <https://github.com/kubernetes/kubernetes/issues/98570>.
 
-use std::path::Path;
 use std::time::Duration;
+
+use serde_json::json;
 
 use super::gated::app::App;
 use super::operations::manual;
 use super::unreachable::shared::Leader;
 use crate::caller::{Caller, call_from_unused_port_within};
 use crate::case::{Case, Stage};
-use crate::cluster::{Cluster, must_succeed, seconds_since};
+use crate::cluster::{Cluster, seconds_since};
 use crate::pod::{self, name};
-use crate::release::{LONG, Release, chart};
-use crate::released::chart_of;
+use crate::release::{LONG, Release};
 use crate::witness::Witness;
+use test_support::figure;
 use test_support::fixed_rate::FixedRate;
 use test_support::wait::{boot_ms, let_time_pass, wait_until};
-use test_support::{Released, figure};
 
 pub const CASES: &[Case] = &[
     Case::new("slow-routing-redis", redis_restarts, "a restart or drain of the Redis pods keeps the leader")
@@ -58,18 +58,15 @@ impl Drop for SlowKubeProxy<'_> {
 
 fn redis_restarts(cluster: &Cluster) {
     let _slow = SlowKubeProxy::start(cluster);
-    assert!(keeps_leader(cluster, "slow-redis", &chart(), &[restart_nodes, evict_nodes]), "the leadership has ended");
-
-    // The control: this chart's Redis pods are Ready before the replicas have reached them for a quarantine.
-    let before = Released::named("0.14.0").expect("a release in the table");
-    assert!(!keeps_leader(cluster, "slow-redis-before", &chart_of(before), &[restart_nodes]), "the control has passed");
+    assert!(keeps_leader(cluster, "slow-redis", &[restart_nodes, evict_nodes]), "the leadership has ended");
+    assert!(!keeps_leader(cluster, "slow-redis-control", &[restart_with_early_readiness]), "the control has passed");
 }
 
 /// Returns true if the leader and its fencing token survive each of these ways to replace all Redis pods.
-fn keeps_leader(cluster: &Cluster, release_name: &str, chart: &Path, actions: &[fn(&Release<'_>)]) -> bool {
+fn keeps_leader(cluster: &Cluster, release_name: &str, actions: &[fn(&Release<'_>)]) -> bool {
     let release = Release::new(cluster, release_name, &["app.port=8080,replicas=2"]);
     let witness = Witness::start(cluster, release_name, "redleader");
-    must_succeed("helm install", release.put("install", chart, &[]));
+    release.install();
     wait_until_all_nodes_vote(&release);
     let leader = release.leading().expect("a leader");
     let token = pod::token(&leader).expect("the leader answers");
@@ -107,6 +104,17 @@ fn wait_until_all_nodes_vote(release: &Release<'_>) {
 
 fn restart_nodes(release: &Release<'_>) {
     manual::run(release, "kubectl rollout restart statefulset/my-app-nodes");
+    release.nodes_rolled_out();
+}
+
+/// Replaces the Redis pods with ones that are Ready as soon as they could vote if their Services followed at once.
+fn restart_with_early_readiness(release: &Release<'_>) {
+    // The default quarantine and one extend interval, rounded up.
+    const SECONDS_TO_VOTE: u64 = 11;
+
+    let container = json!({"name": "node", "readinessProbe": {"initialDelaySeconds": SECONDS_TO_VOTE}});
+    let path = format!("/apis/apps/v1/namespaces/{0}/statefulsets/{0}-nodes", release.name);
+    release.cluster.patch(&path, &json!({"spec": {"template": {"spec": {"containers": [container]}}}}));
     release.nodes_rolled_out();
 }
 

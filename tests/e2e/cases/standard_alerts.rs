@@ -4,7 +4,6 @@ pub mod kube_state;
 pub mod replay;
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
@@ -16,16 +15,15 @@ use crate::case::{Case, not_run};
 use crate::cluster::{Cluster, cache, must_succeed, package, seconds_since};
 use crate::pod::condition_of;
 use crate::release::{LONG, Release};
-use crate::released::tag;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually, stays_true, wait_until};
-use test_support::{Released, Scale, TempDir, scale};
+use test_support::{Scale, TempDir, scale};
 
 pub const CASES: &[Case] = &[
     Case::new(
         "standard-alerts-defaults",
         defaults,
-        "installed with the defaults, a release is complete and no standard alert fires; 0.2.0's fires three",
+        "installed with the defaults, a release is complete and no standard alert fires; a stuck one fires three",
     )
     .soak_only(),
     Case::new(
@@ -42,37 +40,33 @@ const VALUES: [&str; 1] = ["app.port=8080"];
 /// The timeout for Helm and kubectl.
 const TIMEOUT: &str = "30s";
 
-/// The alerts that fire with 0.2.0's default, where only one of three replicas is Ready.
+const SHORT_DEADLINE: Duration = Duration::from_secs(15);
+
+/// The alerts that fire if only one of three replicas is Ready, and the Deployment has a progress deadline.
 const FIRED: [&str; 3] = ["KubeDeploymentReplicasMismatch", "KubeDeploymentRolloutStuck", "KubePodNotReady"];
 
 fn defaults(cluster: &Cluster) {
     require_tools();
-    let old = Released::oldest().sources().map(|source| source.join("charts/redleader"));
-    let (current, first) = thread::scope(|scope| {
-        let first = scope.spawn(|| old.as_deref().map(|chart| stuck(cluster, chart)));
-        (complete(cluster), first.join().expect("0.2.0 gets stuck"))
+    let (current, control) = thread::scope(|scope| {
+        let control = scope.spawn(|| stuck(cluster));
+        (complete(cluster), control.join().expect("the control gets stuck"))
     });
-    let namespaces: Vec<&str> =
-        [Some(&current), first.as_ref()].into_iter().flatten().map(|of| of.name.as_str()).collect();
-    let state = kube_state::state(cluster, &namespaces);
+    let state = kube_state::state(cluster, &[&current.name, &control.name]);
     let rules = replay::rules();
+
     let fired = replay::firing(cluster, &rules, &state, &current.name);
     assert!(fired.is_empty(), "an hour later these fire: {fired:#?}");
     assert_eq!(argo_cd_health(&current), ["Healthy"; 2]);
-    let mut text = format!("none fires of {}", rules.file_name().expect("a file").to_string_lossy());
-    if let Some(first) = &first {
-        let fired = replay::firing(cluster, &rules, &state, &first.name);
-        let fired = names(&fired);
-        assert!(FIRED.iter().all(|name| fired.contains(name)), "alerts for 0.2.0: {fired:?}");
-        assert_eq!(argo_cd_health(first), ["Degraded"; 2]);
-        text = format!("{text}; of 0.2.0 {fired:?}");
-        first.uninstall();
-    }
-    figure("standard alerts, an hour later", &text);
+
+    let fired = replay::firing(cluster, &rules, &state, &control.name);
+    let fired = names(&fired);
+    assert!(FIRED.iter().all(|name| fired.contains(name)), "alerts for the control: {fired:?}");
+    assert_eq!(argo_cd_health(&control), ["Degraded"; 2]);
+
+    let file = rules.file_name().expect("a file").to_string_lossy();
+    figure("standard alerts, an hour later", &format!("none fires of {file}; for the control {fired:?}"));
+    control.uninstall();
     current.uninstall();
-    if first.is_none() {
-        not_run("with 0.2.0 alongside it: git fetch --unshallow");
-    }
 }
 
 /// Skips the case if the required tools are missing.
@@ -96,28 +90,28 @@ fn complete(cluster: &Cluster) -> Release<'_> {
     release
 }
 
-/// Installs the defaults of 0.2.0, and waits until the Deployment exceeds its progress deadline.
-fn stuck<'a>(cluster: &'a Cluster, old: &Path) -> Release<'a> {
-    let tag = tag(&Released::oldest().image());
-    let release = Release::new(cluster, "alerts-first", &[&VALUES[..], &[&tag]].concat());
-    must_succeed("helm install", release.put("install", old, &[]));
-    let leader = release.settle(3);
-    let deadline = short_deadline(&release);
-    release.hand_over(&leader);
-    eventually("the progress deadline is exceeded", deadline + LONG, || {
+/// Installs gated pods, gives their Deployment a progress deadline, and waits until it is exceeded.
+fn stuck(cluster: &Cluster) -> Release<'_> {
+    let (release, _) = Release::up(cluster, "alerts-stuck", &[&VALUES[..], &["mode=readiness"]].concat(), 3);
+    set_deadline(&release, SHORT_DEADLINE);
+    eventually("the progress deadline is exceeded", SHORT_DEADLINE + LONG, || {
         (condition_of(&deployment(&release)?, "Progressing")?["reason"] == "ProgressDeadlineExceeded").then_some(())
     });
     release
 }
 
-/// Shortens the Deployment's progress deadline, which restarts no pod. With SCALE=soak it stays at ten minutes.
+/// Shortens the Deployment's progress deadline, and returns it. With SCALE=soak it stays at ten minutes.
 fn short_deadline(release: &Release<'_>) -> Duration {
     if scale() == Scale::Soak {
         return Duration::from_secs(600);
     }
-    let deadline = 15;
-    release.cluster.patch(&path(release), &json!({"spec": {"progressDeadlineSeconds": deadline}}));
-    Duration::from_secs(deadline)
+    set_deadline(release, SHORT_DEADLINE);
+    SHORT_DEADLINE
+}
+
+/// Sets the Deployment's progress deadline, which restarts no pod.
+fn set_deadline(release: &Release<'_>, deadline: Duration) {
+    release.cluster.patch(&path(release), &json!({"spec": {"progressDeadlineSeconds": deadline.as_secs()}}));
 }
 
 /// Checks that `helm upgrade --wait` and `kubectl rollout status` return. They use the same criteria as Flux and Argo

@@ -1,16 +1,15 @@
 //! Hand-written values, including typos. Each file must either work or be rejected with the key and a reason.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::case::Case;
 use crate::cluster::{Cluster, must_succeed, package};
 use crate::release::chart;
-use crate::released::chart_of;
 use crate::values_checker::ValuesChecker;
 use test_support::figures::{figure, setting};
 use test_support::typed::{self, Key, folded};
-use test_support::{Released, Rng, Scale, scale};
+use test_support::{Rng, scale};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -208,17 +207,16 @@ fn examples(cluster: &Cluster) {
         assert!(manifest.contains(expected), "{key}: {manifest}");
     }
     assert!(["runAsUser", "runAsGroup", "fsGroup"].iter().all(|id| !manifest.contains(id)), "OpenShift: {manifest}");
-    let render = |chart: &Path, key, text| checker.render(chart, &typed::file(&[APP[0], (key, text)]));
-    for &(key, text, expected) in REJECTED {
-        let err = render(&chart(), key, text).expect_err(key);
-        assert!(err.contains(key) && err.contains(expected), "{key}: {err}");
+
+    // Control: the defaults contain none of the expected parts, except where null asks for the default.
+    let defaults = checker.render(&chart(), &typed::file(APP)).expect("the defaults are accepted");
+    for &(key, text, expected) in ACCEPTED {
+        assert_eq!(defaults.contains(expected), text == "null", "{key}: {defaults}");
     }
-    if scale() == Scale::Soak {
-        let control = chart_of(Released::named("0.3.0").expect("the table has 0.3.0"));
-        for &(key, text, expected) in ACCEPTED.iter().chain(REJECTED) {
-            let (Ok(report) | Err(report)) = render(&control, key, text);
-            assert!(!report.contains(expected), "control: 0.3.0 should mishandle {key}");
-        }
+
+    for &(key, text, expected) in REJECTED {
+        let err = checker.render(&chart(), &typed::file(&[APP[0], (key, text)])).expect_err(key);
+        assert!(err.contains(key) && err.contains(expected), "{key}: {err}");
     }
 }
 

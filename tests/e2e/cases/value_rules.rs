@@ -13,8 +13,8 @@ use test_support::typed::{self, assert_rejected};
 pub const CASES: &[Case] = &[
     Case::new("values-switch-words", switch_words, "a word for on or off is never taken for a name, a path or a port"),
     Case::new("values-requests", requests, "a resource request that the user set is never changed"),
-    Case::new("values-running", running, "an upgrade keeps a 0.3 image on a Lease, and a lock with $(POD_NAMESPACE)"),
-    Case::new("values-notes", notes, "the notes promise nothing about open connections, or about an older image"),
+    Case::new("values-running", running, "an upgrade keeps a lock with $(POD_NAMESPACE)"),
+    Case::new("values-notes", notes, "the notes promise nothing about open connections"),
 ];
 
 const MAIN: &str = "charts/redleader";
@@ -85,11 +85,6 @@ fn running(cluster: &Cluster) {
     const DRY: &str = "--dry-run=server";
     cluster.namespace(NAMESPACE);
     let put = |words: &[&str]| helm(cluster, NAMESPACE, &chart(), words);
-    let lease = "--set=lease.enabled=true,fullnameOverride=a";
-    must_succeed("install", put(&["a", lease]));
-    fails_with(&put(&["a", lease, DRY, "--set=image.tag=0.3.0"]), &["needs a newer redleader", "image.digest"]);
-    cluster.kubectl(&["set", "image", "-n", NAMESPACE, "deployment/a", "redleader=redleader:0.3.0"]);
-    must_succeed("the image that runs", put(&["a", lease, DRY, "--set=image.tag=0.3.0"]));
 
     let lock = |name| format!("--set=redis.addresses={{a}},lock={name}");
     must_succeed("install", put(&["b", &lock("$(POD_NAMESPACE)/b")]));
@@ -100,9 +95,8 @@ fn running(cluster: &Cluster) {
 }
 
 fn notes(cluster: &Cluster) {
-    let values = "--set=app.image=example/app:1,app.port=8080,image.tag=0.3.0";
+    let values = "--set=app.image=example/app:1,app.port=8080";
     let notes = must_succeed("install", helm(cluster, "default", &chart(), &["notes", "--dry-run=client", values]));
     let (_, notes) = notes.split_once("\nNOTES:\n").expect("notes");
     assert!(notes.contains("docs/guides/sidecar.md#open-connections") && !notes.contains("never answer"), "{notes}");
-    assert!(notes.contains("may ignore appReady.detect"), "{notes}");
 }

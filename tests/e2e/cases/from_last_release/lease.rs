@@ -1,25 +1,21 @@
-//! The Lease record of earlier releases and of this build, on a real API server.
+//! The Lease record of the last release and of this build, on a real API server.
 
 use std::path::Path;
-use std::thread;
 
 use crate::api_proxy::API_PORT;
-use crate::case::not_run;
+use crate::case::{in_parallel, not_run};
 use crate::cluster::Cluster;
 use crate::lease_fixture::{LeaseFixture, Side};
 use crate::release::LONG;
 use test_support::{Account, Checker, Released, Replica, stays_true, wait_until};
 
 pub fn both_directions(cluster: &Cluster) {
-    for release in Released::tested().into_iter().filter(|release| release.has("lease")) {
-        let Some(old) = release.binary() else { not_run("after scripts/build-binaries, which builds the releases") };
-        let fixture =
-            |direction| LeaseFixture::new(cluster, &format!("upgraded-lease-{direction}-{}", release.position));
-        thread::scope(|scope| {
-            scope.spawn(|| read_each_state(&fixture("upgrade"), &old, true));
-            scope.spawn(|| read_each_state(&fixture("downgrade"), &old, false));
-        });
-    }
+    let Some(old) = Released::newest().binary() else {
+        not_run("after scripts/build-binaries, which builds the last release")
+    };
+    in_parallel([("upgraded-lease-upgrade", true), ("upgraded-lease-downgrade", false)], |(namespace, old_writes)| {
+        read_each_state(&LeaseFixture::new(cluster, namespace), &old, old_writes);
+    });
 }
 
 /// One build writes each state of the record, and the other one has to act on it.

@@ -1,4 +1,4 @@
-//! Checks that this build's charts accept the values of earlier releases.
+//! Checks that this build's charts accept the values of the last release.
 
 use crate::cluster::{Cluster, package};
 use crate::release::render;
@@ -21,17 +21,8 @@ const CHARTS: [(&str, &str); 6] = [
 ];
 
 pub fn still_accepted(cluster: &Cluster) {
-    // The earlier releases lack some of these charts and values.
-    for release in Released::all().into_iter().filter(|release| release.has("lease")) {
-        check_values_of(cluster, release);
-    }
-}
-
-fn check_values_of(cluster: &Cluster, release: Released) {
+    let release = Released::newest();
     for (chart, required) in CHARTS {
-        if required.contains("proxy") && !release.has("proxy") {
-            continue;
-        }
         let [old, new] = [&root_of(release), package()].map(|root| root.join(chart));
         let (old_keys, new_keys) = (keys(&old), keys(&new));
         assert!(!old_keys.is_empty(), "{chart} had no schema");
@@ -42,7 +33,7 @@ fn check_values_of(cluster: &Cluster, release: Released) {
         let defaults = old.join("values.yaml");
         let words = ["--kube-version=1.37.0", "-f", &defaults.to_string_lossy(), "--set", required];
         if let Err(err) = render(cluster, &new, &words) {
-            panic!("{chart} rejects the values of {} with {required}: {err}", release.name);
+            panic!("{chart} rejects the values of {} with {required}: {err}", release.version);
         }
     }
 }

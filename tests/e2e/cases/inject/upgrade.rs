@@ -23,14 +23,12 @@ pub fn on_redis_nodes(cluster: &Cluster) {
 
 fn there_and_back(release: &Release<'_>, flags: &str) {
     let last = Released::newest();
-    let Some(old) = last.binary() else { not_run("after scripts/build-binaries, which builds the releases") };
+    let Some(old) = last.binary() else { not_run("after scripts/build-binaries, which builds the last release") };
     let shell = Shell::new(release, "helm");
     let witness = Witness::start(release.cluster, &release.name, "app");
     let apply = |revision: &str, image: &str| {
         let program = if image == IMAGE { binary() } else { old.clone() };
-        // With a startup probe, 0.6.0 ignores the readiness probe, and fails requests in each of its own handovers.
-        let input = "grep -v startupProbe app.yaml";
-        let inject = format!("{input} | {} inject --image {image} {flags} -- /server", quoted(program));
+        let inject = format!("{} inject --image {image} {flags} -- /server <app.yaml", quoted(program));
         write_manifests(&shell, revision);
         // The installer copies the release's unoptimised binary to this cluster's tmpfs, which counts as its memory.
         shell.run(&format!("{inject} | sed s/32Mi/64Mi/ | kubectl apply -f -"));
@@ -47,7 +45,7 @@ fn there_and_back(release: &Release<'_>, flags: &str) {
         callers.wait_served();
         let calls = callers.finish();
         assert_eq!(objects(&shell), before, "both versions use the same objects and Lease");
-        let what = format!("{} {direction} {}", release.name, last.name);
+        let what = format!("{} {direction} {}", release.name, last.version);
         figure(&what, &calls.to_string());
         problems.extend((calls.failed() > 0).then(|| format!("{what}: {calls}")));
     }

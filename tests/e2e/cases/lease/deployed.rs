@@ -70,8 +70,6 @@ fn values(cluster: &Cluster) {
         ("renewEvery=500ms", "at least 1s for renewEvery"),
         ("ttl=10s,mode=readiness", "raise ttl above 10s"),
         ("ttl=60s,terminationGracePeriodSeconds=40", "raise it to 101"),
-        ("image.tag=0.2.0", "needs a newer redleader"),
-        ("image.tag=0.3.0", "needs a newer redleader"),
         ("extraEnv[0].name=REDLEADER_REDIS,extraEnv[0].value=redis://a", "both say where the lock is"),
         ("extraEnv[0].name=REDLEADER_LEASE,extraEnv[0].value=other", "have different names"),
     ] {

@@ -1,6 +1,5 @@
 //! The password, the data, the readiness and the image of the bundled Redis nodes.
 
-use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
@@ -71,21 +70,20 @@ pub fn password(cluster: &Cluster) {
 }
 
 pub fn upgrade(cluster: &Cluster) {
-    // The runtime resolves the last release's default image to this name too.
-    let mut images = include_str!("../../../../charts/redleader/values.yaml").split_whitespace();
-    let default = images.find(|word| word.starts_with("valkey/valkey:")).expect("the chart has a default image");
+    let last = Released::newest();
+    let old_chart = chart_of(last);
+
+    // The test image stands in for the default image of the last release's Redis nodes.
+    let old_values = std::fs::read_to_string(old_chart.join("values.yaml")).expect("the chart has values");
+    let default = old_values.split_whitespace().find(|word| word.starts_with("valkey/valkey:")).expect("an image");
     script("cluster", &["tag", NODE, &format!("docker.io/{default}")]);
 
-    let last = Released::newest();
     let mut release = Release::new(cluster, "redis-image", &["app.port=8080,nodes.imagePullPolicy=Never"]);
     release.values.retain(|value| !value.starts_with("nodes."));
     release.values.push(tag(&last.image()));
-    must_succeed("helm install", release.put("install", &chart_of(last), &[]));
+    must_succeed("helm install", release.put("install", &old_chart, &[]));
     manual::run(&release, WAIT_FOR_NODES);
 
-    // The old pods have no deletion cost, with which the number of handovers would be a matter of chance.
-    let cost = json!({"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "1000"}}});
-    cluster.patch(&release.pod_path(&release.settle(3)), &cost);
     assert_one_handover(&mut release, "an upgrade that restarts the Redis nodes", |release| {
         // Not every release changes the Redis pods, so their image gets another name.
         must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE), &format!("nodes.image={NODE}")], &[]));
@@ -95,32 +93,17 @@ pub fn upgrade(cluster: &Cluster) {
 }
 
 pub fn readiness(cluster: &Cluster) {
-    let fresh = Release::new(cluster, "redis-ready", &["app.port=8080"]);
-    install_and_time_first_leader(&fresh, &chart(), "this version");
-    assert_eq!(fresh.nodes_ready(), 0, "the first leader has waited for the readiness of a Redis pod");
-    fresh.uninstall();
-
-    // This is the last release whose Redis pods are Ready as soon as a quick cluster lets them vote.
-    let before = Released::named("0.14.0").expect("a release in the table");
-    let mut release = Release::new(cluster, "redis-ready-before", &["app.port=8080", &tag(&before.image())]);
-    install_and_time_first_leader(&release, &chart_of(before), before.name);
-    manual::run(&release, WAIT_FOR_NODES);
-
-    assert_one_handover(&mut release, "the upgrade from 0.14.0", |release| {
-        must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE)], &[]));
-        manual::run(release, &format!("{WAIT_FOR_NODES}\nhelm test my-app"));
-    });
-    release.uninstall();
-}
-
-/// Installs a chart without waiting for its hook, and reports the time from a quorum's start to the first leader.
-fn install_and_time_first_leader(release: &Release<'_>, chart: &Path, version: &str) {
-    must_succeed("helm install", release.put("install", chart, &["--no-hooks"]));
+    let release = Release::new(cluster, "redis-ready", &["app.port=8080"]);
+    must_succeed("helm install", release.put("install", &chart(), &["--no-hooks"]));
     release.wait_until_nodes_listen(2);
 
     let began = boot_ms();
     release.next_leader(&[]);
-    figure(&format!("the first leader of {version}"), &format!("{:.1} s after two Redis nodes", seconds_since(began)));
+    figure("the first leader", &format!("{:.1} s after two Redis nodes", seconds_since(began)));
+    assert_eq!(release.nodes_ready(), 0, "the first leader has waited for the readiness of a Redis pod");
+
+    manual::run(&release, &format!("{WAIT_FOR_NODES}\nhelm test my-app"));
+    release.uninstall();
 }
 
 /// Installs one Redis node without replicas, and stores a key on it.

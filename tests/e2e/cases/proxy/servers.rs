@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::caller::get;
 use crate::cluster::{
-    Cluster, copy, copy_libraries_of_releases, copy_with_libraries, image, must_succeed, package, which,
+    Cluster, copy, copy_libraries_of_last_release, copy_with_libraries, image, must_succeed, package, which,
 };
 use crate::pod::{address, name, role};
 use crate::pooled_client::Client;
@@ -52,7 +52,7 @@ impl Server {
         match self {
             Self::Go => {
                 build_go("server.go", &root.join("server"));
-                copy_libraries_of_releases(root);
+                copy_libraries_of_last_release(root);
             }
             Self::NodeJs => {
                 copy_with_libraries(&which("node"), root, "server");

@@ -30,7 +30,7 @@ use test_support::{Account, Released, binary};
 /// Runs the upgrade of `tests/handover`, with host processes on a Lease of the real API server.
 pub fn on_a_lease(cluster: &Cluster) {
     let Some(last_release) = Released::newest().binary() else {
-        not_run("after scripts/build-binaries, which builds the releases")
+        not_run("after scripts/build-binaries, which builds the last release")
     };
     let fixture = LeaseFixture::new(cluster, "proxy-upgrade-lease");
     fixture.create_released();
@@ -85,7 +85,7 @@ fn with_the_chart(cluster: &Cluster, name: &str, container: &str, values: &[&str
         steady(&release, 3);
         let calls = callers.finish();
         assert!(release.pods().iter().all(|pod| pod["spec"].to_string().contains(image)), "not all run {image}");
-        let what = format!("{name} {direction} {}", last.name);
+        let what = format!("{name} {direction} {}", last.version);
         figure(&what, &calls.to_string());
         problems.extend((calls.failed() > 0).then(|| format!("{what}: {calls}")));
     }

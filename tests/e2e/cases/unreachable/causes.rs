@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::shared::{GATE, LABEL, LEASE, LONG_GAP, Leader, READINESS, SHORT_GAP, assert_gap, wait_for_answer};
+use super::shared::{
+    DENIAL, GATE, LABEL, LEASE, LONG_GAP, Leader, READINESS, SHORT_GAP, add_policy, assert_gap, remove_policy,
+    wait_for_answer,
+};
 use crate::case::in_parallel;
 use crate::cases::gated::app::App;
 use crate::cluster::{ADMIN, Cluster, NODE};
@@ -12,8 +15,6 @@ use crate::endpoint_watch::EndpointWatch;
 use crate::pod;
 use crate::release::LONG;
 use test_support::wait::{eventually, let_time_pass, wait_until};
-
-const DENIAL: &str = "frozen-by-policy";
 
 fn install<'a>(cluster: &'a Cluster, name: &str, mode: &str) -> App<'a> {
     let app = App::install(cluster, name, &[mode, "replicas=2"]);
@@ -29,31 +30,13 @@ fn ask(app: &App<'_>, pod: &str, words: &[&str]) -> String {
 
 /// Adds an admission policy that rejects the leader's label on one pod.
 fn deny_label(app: &App<'_>, pod: &str) {
-    let name = &app.release.name;
-    let rule = json!({
-        "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["UPDATE"],
-        "resourceNames": [pod],
-    });
-    let validation =
-        json!({"expression": format!("object.metadata.labels['{}'] != 'leader'", pod::ROLE), "message": DENIAL});
-    for (kind, spec) in [
-        (
-            "ValidatingAdmissionPolicy",
-            json!({"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]}),
-        ),
-        ("ValidatingAdmissionPolicyBinding", json!({"policyName": name, "validationActions": ["Deny"]})),
-    ] {
-        let version = "admissionregistration.k8s.io/v1";
-        let object = json!({"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec});
-        app.release.cluster.apply(&object.to_string());
-    }
-
+    add_policy(app, "pods", pod, &format!("object.metadata.labels['{}'] != 'leader'", pod::ROLE));
     wait_until("the policy applies", LONG, || !admits_label(app, pod));
 }
 
 /// Removes the policy of [`deny_label`].
 fn allow_label(app: &App<'_>, pod: &str) {
-    app.kubectl(&format!("delete validatingadmissionpolicy,validatingadmissionpolicybinding {}", app.release.name));
+    remove_policy(app);
     wait_until("the policy no longer applies", LONG, || admits_label(app, pod));
 }
 

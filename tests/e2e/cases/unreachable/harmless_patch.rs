@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use super::second_node::{Placed, Stall, install, move_leader, prepare};
-use super::shared::{GATE, GATED, LABEL, Leader, POLICY, wait_for_answer};
+use serde_json::json;
+
+use super::second_node::{Placed, Stall, install};
+use super::shared::{DENIAL, GATE, GATED, LABEL, Leader, POLICY, add_policy, remove_policy, wait_for_answer};
 use crate::case::in_parallel;
 use crate::cases::events::wait_for_node;
 use crate::cases::gated::app::App;
@@ -46,13 +48,8 @@ pub fn spared(cluster: &Cluster) {
     ];
     let shared = install(cluster, "spared-shared", 2, &[GATED, "nodeSelector.kubernetes\\.io/hostname=node2"]);
     let unready = install(cluster, "spared-unready", 2, &[GATED]);
-
-    // The policy of this release denies the patch.
-    let old_chart = chart_of(Released::named("0.10.0").expect("a release"));
-    let app = prepare(cluster, "spared-denied", 2, &[GATED, POLICY]);
-    must_succeed("helm install", app.release.put("install", &old_chart, &[]));
-    app.release.settle(2);
-    let denied = Placed { leader: move_leader(&app), app };
+    let denied = install(cluster, "spared-denied", 2, &[GATED]);
+    deny_patch(&denied);
 
     let standby = unready.app.release.pods().into_iter().find(|pod| pod::name(pod) != unready.leader.name).unwrap();
     let standby = pod::name(&standby);
@@ -77,8 +74,24 @@ pub fn spared(cluster: &Cluster) {
     });
     drop(stalled);
     wait_for_node(cluster, "True");
+    remove_policy(&denied.app);
 
     in_parallel(labelled.into_iter().chain([shared, unready, denied]), |placed| drop(placed.app.finish()));
+}
+
+/// Adds an admission policy that keeps the replicas' service account from changing `Ready` on the leader's pod.
+fn deny_patch(Placed { app, leader }: &Placed<'_>) {
+    let account = format!("system:serviceaccount:{0}:{0}", app.release.name);
+    let ready = "status.conditions.filter(c, c.type == 'Ready')";
+    let expression = format!("request.userInfo.username != '{account}' || object.{ready} == oldObject.{ready}");
+    add_policy(app, "pods/status", &leader.name, &expression);
+
+    let who = format!("Impersonate-User: {account}");
+    let path = format!("{}/status?dryRun=All", app.release.pod_path(&leader.name));
+    let patch = json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}});
+    wait_until("the policy applies", LONG, || {
+        app.release.cluster.patch_as(&who, &path, &patch).is_err_and(|err| err.contains(DENIAL))
+    });
 }
 
 fn check_denial(placed: &Placed<'_>) {

@@ -60,14 +60,10 @@ pub struct Placed<'a> {
     pub leader: Leader,
 }
 
-/// Prepares a release with half of its replicas on each Kubernetes node.
-pub fn prepare<'a>(cluster: &'a Cluster, name: &str, replicas: usize, values: &[&str]) -> App<'a> {
-    let count = format!("replicas={replicas}");
-    App::new(cluster, &format!("kubelet-{name}"), &[&[ON_SURVIVOR, SPREAD, &count], values].concat())
-}
-
+/// Installs a release with half of its replicas on each Kubernetes node.
 pub fn install<'a>(cluster: &'a Cluster, name: &str, replicas: usize, values: &[&str]) -> Placed<'a> {
-    let app = prepare(cluster, name, replicas, values);
+    let count = format!("replicas={replicas}");
+    let app = App::new(cluster, &format!("kubelet-{name}"), &[&[ON_SURVIVOR, SPREAD, &count], values].concat());
     app.release.install();
     app.release.settle(replicas);
 

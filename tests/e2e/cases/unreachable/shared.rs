@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::caller::call;
 use crate::cases::api::COOLDOWN;
@@ -26,6 +26,9 @@ pub const WRAPPER: &str = "wrap.enabled=true,app.command={/web}";
 pub const APP_STAYS_DOWN: &str = "app.env[0].name=CRASH_FILE,app.env[0].value=/state/app-crashed,\
                                   app.volumeMounts[0].name=state,app.volumeMounts[0].mountPath=/state,\
                                   volumes[0].name=state,volumes[0].emptyDir.medium=Memory";
+
+/// The message of the policy that [`add_policy`] adds.
+pub const DENIAL: &str = "frozen-by-policy";
 
 /// The longest time without an endpoint if the leader waits 15 s.
 pub const SHORT_GAP: Duration = Duration::from_secs(30);
@@ -55,6 +58,33 @@ impl Leader {
     pub fn assert_stays(&self, time: Duration) {
         stays_true(&format!("{} keeps its token", self.name), time, || pod::leads_with_token(&self.pod, &self.token));
     }
+}
+
+/// Adds an admission policy that admits an update of one pod only if the expression is true. `resource` is `pods` or a
+/// subresource.
+pub fn add_policy(app: &App<'_>, resource: &str, pod: &str, expression: &str) {
+    let name = &app.release.name;
+    let rule = json!({
+        "apiGroups": [""], "apiVersions": ["v1"], "resources": [resource], "operations": ["UPDATE"],
+        "resourceNames": [pod],
+    });
+    let validation = json!({"expression": expression, "message": DENIAL});
+    for (kind, spec) in [
+        (
+            "ValidatingAdmissionPolicy",
+            json!({"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]}),
+        ),
+        ("ValidatingAdmissionPolicyBinding", json!({"policyName": name, "validationActions": ["Deny"]})),
+    ] {
+        let version = "admissionregistration.k8s.io/v1";
+        let object = json!({"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec});
+        app.release.cluster.apply(&object.to_string());
+    }
+}
+
+/// Removes the policy of [`add_policy`].
+pub fn remove_policy(app: &App<'_>) {
+    app.kubectl(&format!("delete validatingadmissionpolicy,validatingadmissionpolicybinding {}", app.release.name));
 }
 
 /// Waits until a pod that is not in `not` answers the Service.
