@@ -299,8 +299,8 @@ ALERTS = (
                     "{{ end }}",
     ),
     Alert(
-        comment="A standby counts as ready unless it knows better, so wrappers and earlier releases raise nothing. The "
-                "wait allows for a rollout that pulls a large image.",
+        comment="A standby counts as ready unless it knows better, so wrappers raise nothing. The wait allows for a "
+                "rollout that pulls a large image.",
         name="RedleaderNoReadyStandby",
         meaning="No standby is ready to take over.",
         expr=f"{per_lock(STANDBYS)}\nunless on ({LOCK}) ({STANDBYS} unless {UNREADY} == 1)",

@@ -117,6 +117,7 @@ def extend_latency(scope: Scope, window: str) -> dict[str, str]:
 
 def current_latency() -> dict[str, str]:
     """Gives a latency above the request timeout its own legend, because Grafana's thresholds are constants."""
+    # The latency of the last five minutes outlives the timeout's series if all replicas are gone.
     timeout = f"scalar({TIMEOUT['request timeout']} or vector(Inf))"
     queries = {}
     for legend, latency in extend_latency(ALL, "5m").items():
@@ -209,7 +210,7 @@ def leadership() -> list[Visual]:
              overrides=[override("won", {"color": fixed(HEALTHY)}),
                         override("/^(held|split|cancelled)$/", {"color": shades(NEUTRAL)})]),
         bars(Panel(12, "Time without a leader", 12, 7, "The gap before each election, or the average of several. After "
-                   "a crash, it starts at the leader's last extend. Replicas before 0.4.0 report a lower bound."),
+                   "a crash, it starts at the leader's last extend."),
              {"gap": mean_per_bar("failover_gap_seconds")}, WARNING, unit="s"),
         bars(Panel(13, "Failed extends and releases", 12, 7, "Extends and releases that the backend did not confirm."),
              {"extend {{outcome}}": events("outcome", "extend_attempts_total", FAILED),

@@ -472,8 +472,8 @@ groups:
             {{ if $labels.pod }}Pod {{ $labels.pod }}{{ with $labels.namespace }} in {{ . }}{{ end }} has led {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }} for two minutes without being Ready. No other pod may do its work, and unless all replicas serve, requests fail. Find the failing probe with `kubectl describe pod`. To hand over, run `redleader resign --for 10m` in the pod.{{ else }}For over two minutes, no leader of {{ $labels.lock | reReplaceAll `[^\pL\pN_.:/+(){}-]|://` "?" }}{{ with $labels.namespace }} in {{ . }}{{ end }} has been ready, because its app fails, or because only the leader serves and its pod is not in the Service. Get each replica's reason from its status page or with `redleader replicas`, and read the app's log.{{ end }}
           runbook: docs/runbooks/RedleaderLeaderNotReady.md in the source of redleader
 
-      # A standby counts as ready unless it knows better, so wrappers and earlier releases raise nothing. The wait
-      # allows for a rollout that pulls a large image.
+      # A standby counts as ready unless it knows better, so wrappers raise nothing. The wait allows for a rollout that
+      # pulls a large image.
       - alert: RedleaderNoReadyStandby
         expr: |
           group by (cluster, namespace, lock) (redleader_is_leader == 0)

@@ -79,7 +79,7 @@ tests:
         eval_time: 18m
         exp_samples: [{labels: '{alertname="RedleaderLeaderNotReady"}', value: 1}]
 
-  - name: "RedleaderLeaderNotReady fires: one unready leader has one alert, with the labels of 0.8.0"
+  - name: "RedleaderLeaderNotReady fires: one unready leader has one alert, which names its pod"
     interval: 1m
     input_series:
       - &leads {series: 'redleader_is_leader{namespace="prod", lock="job", pod="a"}', values: "1x30"}
@@ -172,7 +172,7 @@ tests:
       - expr: count by (alertname, pod) (ALERTS{alertstate="firing"})
         eval_time: 21m
 
-  - name: "RedleaderNoReadyStandby is silent: one standby is of a release without the gauge"
+  - name: "RedleaderNoReadyStandby is silent: the scrape of one standby drops the gauge"
     interval: 1m
     input_series:
       - *leads
