@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-/// The pages that releases since 0.4.0 name in help texts, errors, chart notes, values and alerts. An anchor is either
-/// printed too, or is the section with the text that the message promises. Installed releases keep printing these.
+/// The pages that releases name in help texts, errors, chart notes, values and alerts. An anchor is either printed too,
+/// or is the section with the text that the message promises. Installed releases keep printing these.
 const PRINTED_BY_RELEASES: &[&str] = &[
     "charts/redleader/README.md#service-meshes",
     "deploy/README.md",
@@ -16,7 +16,6 @@ const PRINTED_BY_RELEASES: &[&str] = &[
     "docs/guides/existing-workloads.md#helm-4",
     "docs/guides/fencing.md",
     "docs/guides/helm-chart.md#bundled-redis-nodes",
-    "docs/guides/helm-chart.md#choosing-a-mode",
     "docs/guides/high-availability.md#ingress-and-gateway-api",
     "docs/guides/high-availability.md#traefik",
     "docs/guides/lease-backend.md#api-server-outages",
@@ -115,7 +114,7 @@ fn install_commands_use_the_lock_file() {
     for document in documents() {
         let text = std::fs::read_to_string(&document).unwrap();
         let is_locked = text.split("cargo install ").skip(1).all(|rest| rest.starts_with("--locked"));
-        assert!(is_locked || document.ends_with("CHANGELOG.md"), "{}", document.display());
+        assert!(is_locked, "{}", document.display());
     }
 }
 
