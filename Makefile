@@ -2,7 +2,7 @@
 SCALE ?= ci
 export SCALE
 
-.PHONY: help demo check charts test test-redis test-all e2e dashboards release arm64 bench profile soak sim sim-handovers mutants mutants-edit mutants-save planted-bugs sim-mutants model faults fuzz
+.PHONY: help demo check charts test test-all e2e dashboards release arm64 bench profile soak sim sim-handovers mutants mutants-edit mutants-save model faults fuzz
 
 help:
 	@echo "make demo      Show an election, a handover and failovers with three local Redis nodes"
@@ -11,7 +11,7 @@ help:
 	@echo "make test-all  Run all tests that need no cluster; as root, install their prerequisites first"
 	@echo "make e2e       Test the image and charts on a local Kubernetes cluster (as root); CASES=chart- selects cases"
 	@echo "make dashboards  Check the dashboards and alerts in Chromium on real replicas, and redraw docs/pictures"
-	@echo "make soak      Run make test-all for hours, with every release and the tests that CI leaves out"
+	@echo "make soak      Run make test-all for hours, with the tests that CI leaves out"
 	@echo "               SOAK=short keeps CI's rounds and durations"
 	@echo "make charts    Regenerate the alert rules, dashboards, schemas and rendered manifests; needs Helm"
 	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/; REGISTRY=ghcr.io/owner names the image"
@@ -26,6 +26,8 @@ help:
 	@echo "make model     Run the model checker"
 	@echo "make faults    Inject random faults into real processes; SEED=7 replays one schedule, BASE=7 a whole run"
 	@echo "make fuzz      Run one fuzz target, such as TARGET=url (needs nightly Rust and cargo-fuzz)"
+	@echo
+	@echo "tests/suites.txt decides which tests a command runs; scripts/test list test-all prints their names"
 
 # The build is faster without debug information and incremental state, and with huge pages for the compiler.
 demo:
@@ -43,15 +45,12 @@ charts:
 test:
 	@scripts/test test
 
-# An alias.
-test-redis: test
-
 test-all:
 	@scripts/test all
 
-# CASES (or ROWS) holds substrings of case names. `cargo test --test e2e -- --list` lists the names.
+# CASES holds substrings of case names. `cargo test --test e2e -- --list` lists the names.
 e2e:
-	@scripts/test e2e $(CASES) $(ROWS)
+	@scripts/test e2e $(CASES)
 
 dashboards:
 	@scripts/dashboards
@@ -83,8 +82,8 @@ sim-handovers:
 	@cargo test -p redleader --lib $(OPTIMISED:%=--config=profile.dev.package.%.opt-level=2) \
 		simulation::tests::seeded_histories -- --nocapture
 
-# PLANT is read from the environment. `planted-bugs` and `sim-mutants` are aliases.
-mutants planted-bugs sim-mutants:
+# PLANT is read from the environment.
+mutants:
 	@scripts/mutants
 
 mutants-edit mutants-save:

@@ -38,13 +38,13 @@ nextest() {
     return $status
 }
 
-# nextest_with_retries TARGETS FILTERSET: the retries are a second run, so that nothing else runs at the same time.
+# nextest_with_retries TARGETS FILTERSET…: the retries are a second run, so that nothing else runs at the same time.
 nextest_with_retries() {
-    local targets names junit=target/nextest/$SCALE/junit.xml
+    local targets names filtersets=("${@:2}") junit=target/nextest/$SCALE/junit.xml
     # After Ctrl-C, nextest reports the interrupted tests as failed.
     trap 'exit 130' INT
     read -ra targets <<<"$1"
-    nextest "$SCALE" "${targets[@]}" --filterset "$2" --test-threads "$jobs" && return
+    nextest "$SCALE" "${targets[@]}" "${filtersets[@]/#/--filterset=}" --test-threads "$jobs" && return
     [ $? = 100 ] || return 1
 
     mapfile -t names < <(awk -F'"' '/^ *<testcase / { name = $2 } /^ *<(failure|error)[ >\/]/ { print name }' "$junit")

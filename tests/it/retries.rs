@@ -52,7 +52,7 @@ struct Outcome {
 /// Creates a workspace with the script and the nextest config, whose only test binary is the running one.
 fn workspace() -> TempDir {
     let root = TempDir::new();
-    for file in ["scripts/test", "scripts/retries.sh", "scripts/everyday.sh", ".config/nextest.toml"] {
+    for file in ["scripts/test", "scripts/retries.sh", ".config/nextest.toml"] {
         std::fs::create_dir_all(root.join(file).parent().unwrap()).unwrap();
         std::fs::copy(file, root.join(file)).unwrap();
     }
