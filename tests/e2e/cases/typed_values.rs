@@ -208,11 +208,11 @@ fn examples(cluster: &Cluster) {
     }
     assert!(["runAsUser", "runAsGroup", "fsGroup"].iter().all(|id| !manifest.contains(id)), "OpenShift: {manifest}");
 
-    // Control: the defaults contain none of the expected parts, except where null asks for the default.
+    // Control: the defaults fail these checks, except for the two parts that have to stay as they are.
     let defaults = checker.render(&chart(), &typed::file(APP)).expect("the defaults are accepted");
-    for &(key, text, expected) in ACCEPTED {
-        assert_eq!(defaults.contains(expected), text == "null", "{key}: {defaults}");
-    }
+    let unchanged = ACCEPTED.iter().filter(|(_, _, expected)| defaults.contains(expected));
+    assert_eq!(Vec::from_iter(unchanged.map(|(key, _, _)| *key)), ["image.repository", "openshift"]);
+    assert!(defaults.contains("runAsUser"), "{defaults}");
 
     for &(key, text, expected) in REJECTED {
         let err = checker.render(&chart(), &typed::file(&[APP[0], (key, text)])).expect_err(key);
