@@ -17,6 +17,7 @@ mod model;
 mod plugins;
 mod secrets;
 mod status;
+mod stored;
 mod trial;
 mod troubled;
 
@@ -77,6 +78,8 @@ pub const CASES: &[Case] = &[
     ),
     Case::new("lease-plugin-hanging", plugins::hanging, "timeouts and SIGTERM work while a credential plugin hangs"),
     Case::new("lease-blank", blank::by_previous_holder, "a blank Lease is free only directly after another elector")
+        .in_stage(Stage::Trials),
+    Case::new("lease-stored", stored::opens, "a recorded Lease keeps its holder, its duration and its token")
         .in_stage(Stage::Trials),
     Case::new(
         "lease-doctor",
