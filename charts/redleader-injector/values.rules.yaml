@@ -1,4 +1,5 @@
-# Defaults and validation rules for this chart's own values. The library's _rules.tpl has the rest, and the format.
+# Defaults and validation rules for this chart's own values.
+# The library's values/_rules.tpl has the rest, and the format.
 
 defaults:
   mode: label

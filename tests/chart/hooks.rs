@@ -9,7 +9,8 @@ const PROBE: &str = r#"
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "redleader.hookMetadata" (dict "context" $context "name" "probe" "hook" "post-install") | nindent 2 }}
+  {{- include "redleader.internal.hookMetadata"
+    (dict "context" $context "name" "probe" "hook" "post-install") | nindent 2 }}
 "#;
 
 #[test]

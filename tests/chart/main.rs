@@ -18,6 +18,7 @@ mod proxy;
 mod published;
 mod rejections;
 mod services;
+mod template_names;
 mod termination;
 mod value_rules;
 mod values;
@@ -70,6 +71,6 @@ fn charts_and_binary_have_one_version() {
     INJECTOR.check_version();
     LIBRARY.check_version();
     let version = env!("CARGO_PKG_VERSION");
-    assert!(LIBRARY.read("templates/_images.tpl").contains(&format!("-}}}}{version}{{{{-")));
+    assert!(LIBRARY.read("templates/pod/_images.tpl").contains(&format!("-}}}}{version}{{{{-")));
     assert!(std::fs::read_to_string("Dockerfile").unwrap().contains(&format!("ARG VERSION={version}\n")));
 }

@@ -24,7 +24,7 @@ fn running(values: &str) -> Value {
 /// Renders the upgrade of a running Deployment to these values.
 fn upgrade(running: &Value, values: &str) -> Result<String, String> {
     let found = json!({"workload": running});
-    let template = format!(r#"{{{{- define "redleader.findRunning" }}}}{found}{{{{ end }}}}"#);
+    let template = format!(r#"{{{{- define "redleader.internal.findRunning" }}}}{found}{{{{ end }}}}"#);
     let chart = main_chart_with("_found.tpl", &template);
     render(chart.path().to_str().unwrap(), &[APP, values])
 }

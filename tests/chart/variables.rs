@@ -68,7 +68,7 @@ fn each_value_renders_its_environment_variable() {
 
             for (value, variable, text) in settings {
                 let expected = format!("name: REDLEADER_{variable} value: \"{text}\"");
-                assert!(manifest.contains(&expected), "{chart}: {value} does not render {expected}; see _env.tpl");
+                assert!(manifest.contains(&expected), "{chart}: {value} does not render {expected}; see pod/_env.tpl");
             }
         }
     }
@@ -77,7 +77,7 @@ fn each_value_renders_its_environment_variable() {
 #[test]
 #[ignore = "needs Helm"]
 fn every_environment_variable_in_the_rule_of_a_value_is_tested() {
-    let template = r#"rules: {{ (include "redleader.valueRules" . | fromYaml).rules | toJson }}"#;
+    let template = r#"rules: {{ (include "redleader.internal.valueRules" . | fromYaml).rules | toJson }}"#;
     let chart = main_chart_with("rules.yaml", template);
     let output = render_lines(chart.path().to_str().unwrap(), &["--show-only=templates/rules.yaml"]).unwrap();
     let rules: Vec<Value> = serde_json::from_str(output.split_once("\nrules: ").unwrap().1).unwrap();

@@ -69,10 +69,10 @@ policy is missing or has no settings.
       {{- range $name, $value := . -}}
         {{- $env = append $env (dict "name" $name "value" $value) -}}
       {{- end -}}
-      {{- $contenders = append $contenders (include "redleader.contender" $env | fromJson) -}}
+      {{- $contenders = append $contenders (include "redleader.internal.contender" $env | fromJson) -}}
     {{- end -}}
 
-    {{- with include "redleader.faultBetween" (dict "old" (first $contenders) "new" (last $contenders)) -}}
+    {{- with include "redleader.internal.faultBetween" (dict "old" (first $contenders) "new" (last $contenders)) -}}
       {{- fail (print (splitList "\n" . | join ": ") "; "
         "a rollout is over when every workload with the label redleader.dev/inject was restarted") -}}
     {{- end -}}

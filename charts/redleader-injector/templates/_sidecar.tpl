@@ -1,11 +1,11 @@
 {{/* Returns the library's sidecar for one mode, as JSON: (dict "context" CONTEXT "mode" MODE) */}}
 {{- define "redleader-injector.parts" -}}
-  {{- include "redleader.addContext" . -}}
+  {{- include "redleader.internal.addContext" . -}}
   {{- /* The policy raises each pod's termination grace period as needed. */}}
-  {{- $_ := set .Values "terminationGracePeriodSeconds" (include "redleader.terminationNeeded" . | int64) -}}
+  {{- $_ := set .Values "terminationGracePeriodSeconds" (include "redleader.internal.terminationNeeded" . | int64) -}}
   {{- include "redleader.checks" . -}}
 
-  {{- $parts := include "redleader.apart" . | fromJson -}}
+  {{- $parts := include "redleader.internal.sidecarParts" . | fromJson -}}
   {{- $_ := set $parts "grace" .Values.terminationGracePeriodSeconds -}}
   {{- toJson $parts -}}
 {{- end -}}

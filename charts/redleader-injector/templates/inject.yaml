@@ -15,7 +15,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata: {{- include "redleader.metadata" (dict "context" . "name" "redleader-injector" "global" true) | nindent 2 }}
 spec:
-  {{- include "redleader.matching" (list "CREATE" "pods" "") | nindent 2 }}
+  {{- include "redleader.internal.matching" (list "CREATE" "pods" "") | nindent 2 }}
   reinvocationPolicy: IfNeeded
   matchConditions:
     # Another policy may add the label later, and only a policy that matched is reinvoked.
@@ -90,13 +90,13 @@ spec:
       expression: >-
         variables.layers.reverse().map(layer, layer.map(k, k.startsWith('REDLEADER_'), string(k)).sort()).flatten().distinct()
         .map(k, dyn({'name': dyn(k), 'value': dyn(variables.layers.filter(layer, k in layer)[0][k])}))
-    # Mirrors `redleader.resources`. Pod-level resources are shared with the sidecar.
+    # Mirrors `redleader.internal.resources`. Pod-level resources are shared with the sidecar.
     - name: usual
       expression: >-
         object.spec.?resources.?requests.hasValue() || object.spec.?resources.?limits.hasValue() ? dyn({})
         {{- if and $resources (not ($resources.limits).cpu) }}
         : object.spec.containers.all(c, c.?resources.?limits[?'cpu'].hasValue())
-          {{- $fixedResources := include "redleader.fixedResources" (dict "values" .Values) | fromJson }}
+          {{- $fixedResources := include "redleader.internal.fixedResources" (dict "values" .Values) | fromJson }}
         ? dyn({{ include "redleader-injector.cel" $fixedResources }})
         {{- end }}
         : dyn({{ include "redleader-injector.cel" $resources }})

@@ -6,7 +6,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata: {{- $metadata | nindent 2 }}
 spec:
-  {{- include "redleader.matching" (list "CREATE, UPDATE" "services" $selector) | nindent 2 }}
+  {{- include "redleader.internal.matching" (list "CREATE, UPDATE" "services" $selector) | nindent 2 }}
   reinvocationPolicy: IfNeeded
   matchConditions:
     - {name: has-a-selector, expression: has(object.spec.selector)}

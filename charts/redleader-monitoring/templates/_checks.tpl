@@ -2,7 +2,7 @@
 {{- define "redleader-monitoring.checkRules" -}}
   {{- $names := list -}}
   {{- $alerts := list -}}
-  {{- $excluded := include "redleader.excludedRules" . | fromJsonArray -}}
+  {{- $excluded := include "redleader.internal.excludedRules" . | fromJsonArray -}}
   {{- range (fromYaml .file).groups -}}
     {{- range $rule := .rules -}}
       {{- $name := .alert | default .record -}}

@@ -25,6 +25,6 @@ Adds the keys that the library's templates need to a values section: (dict "cont
   {{- $_ := set .section "name" (include "redleader-monitoring.fullname" .context) -}}
   {{- $_ := set .section "clusterLabel" .context.Values.clusterLabel -}}
   {{- $_ := set .section "commonLabels" .context.Values.commonLabels -}}
-  {{- $labels := include "redleader.overlay" (list .section.commonLabels .section.labels) | fromYaml -}}
+  {{- $labels := include "redleader.internal.overlay" (list .section.commonLabels .section.labels) | fromYaml -}}
   {{- $_ := set .section "labels" $labels -}}
 {{- end -}}

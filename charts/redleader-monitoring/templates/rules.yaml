@@ -4,5 +4,5 @@
   {{- include "redleader-monitoring.complete" (dict "context" . "section" $rules) }}
   {{- $_ := set $rules "file" (.Files.Get "files/rules.yaml") }}
   {{- include "redleader-monitoring.checkRules" $rules }}
-  {{- include "redleader.prometheusRule" $rules }}
+  {{- include "redleader.internal.prometheusRule" $rules }}
 {{- end }}

@@ -1,8 +1,8 @@
 {{/* Returns the app's container. It runs alongside the sidecar, or with redleader as its first process. */}}
-{{- define "redleader.app" -}}
+{{- define "redleader.internal.app" -}}
 name: app
   {{- $imageParts := dict "context" . "image" .Values.app.image "digest" .Values.app.imageDigest }}
-image: {{ include "redleader.imageOf" $imageParts | quote }}
+image: {{ include "redleader.internal.imageOf" $imageParts | quote }}
   {{- range $field := list "imagePullPolicy" "securityContext" "resources" "envFrom" }}
     {{- with get $.Values.app $field }}
 {{ dict $field . | toYaml }}
@@ -24,26 +24,27 @@ env: {{- include "redleader.mergedEnv" (list $wrapperEnv .Values.app.env) | trim
     {{- end }}
 
     {{- /* The sidecar's URL, which serves /readyz, /leader and the fencing token. */}}
-    {{- $url := dict "name" "REDLEADER_URL" "value" (printf "http://127.0.0.1:%s" (include "redleader.port" .)) }}
+    {{- $port := include "redleader.internal.port" . }}
+    {{- $url := dict "name" "REDLEADER_URL" "value" (printf "http://127.0.0.1:%s" $port) }}
 env: {{- include "redleader.mergedEnv" (list (list $url) .Values.app.env) | trim | nindent 2 }}
     {{- with include "redleader.containerPorts" . | trim }}
 ports: {{- . | nindent 2 }}
     {{- end }}
   {{- end }}
 
-  {{- with include "redleader.appMounts" . | trim }}
+  {{- with include "redleader.internal.appMounts" . | trim }}
 volumeMounts: {{- . | nindent 2 }}
   {{- end }}
 {{- end -}}
 
 {{/* Returns the volume mounts of the app's container. */}}
-{{- define "redleader.appMounts" -}}
+{{- define "redleader.internal.appMounts" -}}
   {{- if .Values.wrap.enabled }}
     {{- include "redleader.mounts" . }}
   {{- else }}
     {{- include "redleader.leadershipMount" . }}
     {{- if .Values.app.serviceAccountToken }}
-{{ include "redleader.tokenMount" . }}
+{{ include "redleader.internal.tokenMount" . }}
     {{- end }}
   {{- end }}
   {{- with .Values.app.volumeMounts }}

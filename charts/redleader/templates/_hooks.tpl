@@ -9,14 +9,14 @@ The optional key "annotations" applies to all of the hook's objects.
 Returns the labels that select hook pods. The component keeps its released name, which users' NetworkPolicies may
 select. Takes the context.
 */}}
-{{- define "redleader.hookPodLabels" -}}
-app.kubernetes.io/name: {{ include "redleader.labelValue" .Chart.Name | quote }}
-app.kubernetes.io/instance: {{ include "redleader.labelValue" .Release.Name | quote }}
+{{- define "redleader.internal.hookPodLabels" -}}
+app.kubernetes.io/name: {{ include "redleader.internal.labelValue" .Chart.Name | quote }}
+app.kubernetes.io/instance: {{ include "redleader.internal.labelValue" .Release.Name | quote }}
 app.kubernetes.io/component: errand
 {{- end -}}
 
 {{/* Returns a hook's metadata. "isPod" adds the pod labels and annotations, and "weight" sets the hook weight. */}}
-{{- define "redleader.hookMetadata" -}}
+{{- define "redleader.internal.hookMetadata" -}}
   {{- $hook := dict
     "helm.sh/hook" .hook
     "helm.sh/hook-weight" (.weight | default "0")
@@ -31,27 +31,27 @@ app.kubernetes.io/component: errand
 
   {{- $pod := dict -}}
   {{- if .isPod -}}
-    {{- $pod = include "redleader.hookPodMetadata" .context | fromYaml -}}
+    {{- $pod = include "redleader.internal.hookPodMetadata" .context | fromYaml -}}
   {{- end -}}
 
-  {{- $annotations := include "redleader.overlay" (list $pod.annotations $hook .annotations) | fromYaml -}}
+  {{- $annotations := include "redleader.internal.overlay" (list $pod.annotations $hook .annotations) | fromYaml -}}
   {{- include "redleader.metadata"
     (dict "context" .context "name" .name "labels" $pod.labels "annotations" $annotations) -}}
 {{- end -}}
 
 {{/* Returns a hook pod's labels and annotations. Takes the context. */}}
-{{- define "redleader.hookPodMetadata" -}}
+{{- define "redleader.internal.hookPodMetadata" -}}
   {{- $values := .Values.errands | default dict -}}
-  {{- $labels := include "redleader.hookPodLabels" . | fromYaml -}}
-  {{- include "redleader.podMetadata" (dict "context" . "values" $values "labels" $labels) -}}
+  {{- $labels := include "redleader.internal.hookPodLabels" . | fromYaml -}}
+  {{- include "redleader.internal.podMetadata" (dict "context" . "values" $values "labels" $labels) -}}
 {{- end -}}
 
 {{/*
 Returns the ServiceAccount, Role and RoleBinding. They are hooks too, created before the pod and deleted with it.
 */}}
-{{- define "redleader.hookAccess" -}}
+{{- define "redleader.internal.hookAccess" -}}
   {{- $hook := merge (dict "weight" "-5") (omit . "context") (dict "context" .context) -}}
-  {{- $metadata := include "redleader.hookMetadata" $hook -}}
+  {{- $metadata := include "redleader.internal.hookMetadata" $hook -}}
 
   {{- if .context.Values.serviceAccount.create }}
 apiVersion: v1
@@ -61,21 +61,21 @@ automountServiceAccountToken: false
 ---
   {{- end }}
 
-  {{- $account := include "redleader.hookAccount" . }}
-  {{- include "redleader.role"
+  {{- $account := include "redleader.internal.hookAccount" . }}
+  {{- include "redleader.internal.role"
     (dict "context" .context "name" .name "account" $account "rules" .rules "metadata" $metadata) }}
 {{- end -}}
 
 {{/* Returns the name of the service account that gets the hook's RBAC rules. */}}
-{{- define "redleader.hookAccount" -}}
+{{- define "redleader.internal.hookAccount" -}}
   {{- ternary .name (include "redleader.serviceAccountName" .context) .context.Values.serviceAccount.create -}}
 {{- end -}}
 
 {{/* Returns a hook's Job without its containers. "seconds" is the Job's deadline. */}}
-{{- define "redleader.hookJob" -}}
+{{- define "redleader.internal.hookJob" -}}
 apiVersion: batch/v1
 kind: Job
-metadata: {{- include "redleader.hookMetadata" . | nindent 2 }}
+metadata: {{- include "redleader.internal.hookMetadata" . | nindent 2 }}
 spec:
   # Retry after an eviction, but not after the command has failed or timed out.
   backoffLimit: 2
@@ -85,29 +85,29 @@ spec:
   # Keep a failed Job for a while, for debugging.
   ttlSecondsAfterFinished: 600
   template:
-    metadata: {{- include "redleader.hookPodMetadata" .context | nindent 6 }}
-    spec: {{- include "redleader.hookPodSpec" . | nindent 6 }}
+    metadata: {{- include "redleader.internal.hookPodMetadata" .context | nindent 6 }}
+    spec: {{- include "redleader.internal.hookPodSpec" . | nindent 6 }}
 {{- end -}}
 
 {{/* Returns the pod spec without containers. "withoutRedis" marks a pod that does not connect to the Redis nodes. */}}
-{{- define "redleader.hookPodSpec" -}}
+{{- define "redleader.internal.hookPodSpec" -}}
 restartPolicy: Never
   {{- $hasToken := or .rules .context.Values.lease.enabled }}
   {{- if .rules }}
-serviceAccountName: {{ include "redleader.hookAccount" . | quote }}
+serviceAccountName: {{ include "redleader.internal.hookAccount" . | quote }}
   {{- else if $hasToken }}
     {{- /* A pod without its own RBAC rules reads the Lease with the replicas' service account. */}}
 serviceAccountName: {{ include "redleader.serviceAccountName" .context | quote }}
   {{- end }}
 automountServiceAccountToken: false
-{{ include "redleader.podSettings" (dict "context" .context "values" .context.Values) }}
+{{ include "redleader.internal.podSettings" (dict "context" .context "values" .context.Values) }}
 
   {{- $volumes := "" }}
   {{- if not .withoutRedis }}
     {{- $volumes = include "redleader.nodesVolumes" .context }}
   {{- end }}
   {{- if $hasToken }}
-    {{- $volumes = print $volumes "\n" (include "redleader.tokenVolume" .context) }}
+    {{- $volumes = print $volumes "\n" (include "redleader.internal.tokenVolume" .context) }}
   {{- end }}
   {{- with trim $volumes }}
 volumes: {{- . | nindent 2 }}
@@ -123,9 +123,9 @@ affinity:
 {{/*
 Returns a container that connects to the backend: (dict "context" CONTEXT "pod" POD "name" NAME "args" ARGUMENTS)
 */}}
-{{- define "redleader.hookContainer" -}}
+{{- define "redleader.internal.hookContainer" -}}
 name: {{ .name }}
-{{ include "redleader.imageLines" (dict "context" .context "runsProxy" false) }}
+{{ include "redleader.internal.imageLines" (dict "context" .context "runsProxy" false) }}
 args: {{- toJson .args | nindent 2 }}
 
   {{- $namespace := dict "name" "POD_NAMESPACE" "value" .context.Release.Namespace }}
@@ -135,7 +135,7 @@ env: {{- include "redleader.mergedEnv" $envLayers | trim | nindent 2 }}
 
   {{- $mounts := include "redleader.nodesMounts" .context }}
   {{- if or .pod.rules .context.Values.lease.enabled }}
-    {{- $mounts = print $mounts "\n" (include "redleader.tokenMount" .context) }}
+    {{- $mounts = print $mounts "\n" (include "redleader.internal.tokenMount" .context) }}
   {{- end }}
   {{- with trim $mounts }}
 volumeMounts: {{- . | nindent 2 }}

@@ -1,15 +1,15 @@
 {{/* The sections of NOTES.txt. Most take the context, and each returns text without a line break at either end. */}}
 
 {{/* Returns the arguments of `kubectl exec` between the pod and the subcommand. */}}
-{{- define "redleader.execArguments" -}}
+{{- define "redleader.internal.execArguments" -}}
   {{- $container := ternary "app" "redleader" .Values.wrap.enabled -}}
   {{- printf "-c %s -- %s" $container (include "redleader.binary" .) -}}
 {{- end -}}
 
 {{/* Explains how other apps use a release that has only Redis nodes. */}}
-{{- define "redleader.nodesOnlyNote" -}}
-  {{- $urls := include "redleader.urls" . | replace ":6379" (printf ".%s:6379" .Release.Namespace) -}}
-  {{- $secret := include "redleader.passwordSecret" . -}}
+{{- define "redleader.internal.nodesOnlyNote" -}}
+  {{- $urls := include "redleader.internal.urls" . | replace ":6379" (printf ".%s:6379" .Release.Namespace) -}}
+  {{- $secret := include "redleader.internal.passwordSecret" . -}}
 This release runs Redis nodes only. Other apps reach them with
   redis.addresses={ {{- $urls -}} }
 and the password in the Secret {{ $secret }}.
@@ -26,10 +26,10 @@ Admit its pods with networkPolicy.nodesFrom.
 {{- end -}}
 
 {{/* Explains how to show the leader, and how to hand over if no Service selects it. */}}
-{{- define "redleader.electionNote" -}}
+{{- define "redleader.internal.electionNote" -}}
   {{- $name := include "redleader.fullname" . -}}
-  {{- $mode := include "redleader.mode" . -}}
-  {{- $command := include "redleader.execArguments" . -}}
+  {{- $mode := include "redleader.internal.mode" . -}}
+  {{- $command := include "redleader.internal.execArguments" . -}}
   {{- $count := ternary "The" (int64 .Values.replicas) (kindIs "invalid" .Values.replicas) -}}
 {{ $count }} replicas of {{ $name }} elect a leader, in mode {{ $mode }} (docs/guides/modes.md), with the lock
   {{ include "redleader.lock" . }}
@@ -37,8 +37,8 @@ Admit its pods with networkPolicy.nodesFrom.
 To show the leader:
   kubectl -n {{ .Release.Namespace }} exec deploy/{{ $name }} {{ $command }} status
   {{- $servesOnAll := include "redleader.servesOnAll" . }}
-  {{- if or $servesOnAll (not (include "redleader.ports" . | fromJsonArray)) }}
-    {{- $leaderPod := include "redleader.leaderPod" . }}
+  {{- if or $servesOnAll (not (include "redleader.internal.ports" . | fromJsonArray)) }}
+    {{- $leaderPod := include "redleader.internal.leaderPod" . }}
 To hand over leadership{{ if eq $leaderPod "LEADER_POD" }}, with the name that the first command prints{{ end }}:
   kubectl -n {{ .Release.Namespace }} exec {{ $leaderPod }} {{ $command }} resign
     {{- if and .Values.app.image (not .Values.wrap.enabled) }}
@@ -55,25 +55,26 @@ Or set wrap.enabled and app.command, so that it runs only on the leader.
 {{- end -}}
 
 {{/* Explains which replicas get the requests, if the release has a Service. */}}
-{{- define "redleader.serviceNote" -}}
-  {{- with $ports := include "redleader.ports" . | fromJsonArray -}}
+{{- define "redleader.internal.serviceNote" -}}
+  {{- with $ports := include "redleader.internal.ports" . | fromJsonArray -}}
     {{- $port := first $ports -}}
     {{- $servicePort := $port.servicePort | default $port.port | int64 -}}
     {{- $url := printf "http://%s.%s:%d" (include "redleader.hostName" $) $.Release.Namespace $servicePort -}}
     {{- if include "redleader.servesOnAll" $ -}}
 Requests to {{ $url }} go to every Ready replica.
     {{- else -}}
-      {{- include "redleader.leaderServiceNote" (dict "context" $ "url" $url) -}}
+      {{- include "redleader.internal.leaderServiceNote" (dict "context" $ "url" $url) -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}
 
 {{/* Explains how requests reach the leader. (dict "context" CONTEXT "url" URL_OF_THE_SERVICE) */}}
-{{- define "redleader.leaderServiceNote" -}}
+{{- define "redleader.internal.leaderServiceNote" -}}
   {{- $context := .context -}}
   {{- $service := include "redleader.hostName" $context -}}
-  {{- $command := include "redleader.execArguments" $context -}}
-  {{- if and (include "redleader.onlyLeaderReady" $context) ($context.Values.service.spec).publishNotReadyAddresses -}}
+  {{- $command := include "redleader.internal.execArguments" $context -}}
+  {{- $includesUnready := ($context.Values.service.spec).publishNotReadyAddresses -}}
+  {{- if and (include "redleader.internal.onlyLeaderReady" $context) $includesUnready -}}
 WARNING: Every replica gets the requests to {{ .url }}.
 With service.spec.publishNotReadyAddresses, the Service includes the standbys: remove that value, or use mode `label`.
   {{- else -}}
@@ -82,40 +83,40 @@ Requests to the leader go to {{ .url }}.
 To hand over leadership (svc/ selects the leader's pod):
   kubectl -n {{ $context.Release.Namespace }} exec svc/{{ $service }} {{ $command }} resign
   {{- if $context.Values.proxy.enabled }}
-{{ include "redleader.withProxyNote" $context }}
+{{ include "redleader.internal.withProxyNote" $context }}
   {{- else }}
-{{ include "redleader.withoutProxyNote" $context }}
+{{ include "redleader.internal.withoutProxyNote" $context }}
   {{- end }}
 {{- end -}}
 
 {{/* Explains what a handover does to requests that pass through the proxy. */}}
-{{- define "redleader.withProxyNote" -}}
-  {{- if include "redleader.onlyLeaderReady" . -}}
+{{- define "redleader.internal.withProxyNote" -}}
+  {{- if include "redleader.internal.onlyLeaderReady" . -}}
 The proxy passes requests to the app only on the leader, so clients follow the leader.
-{{ print "During a handover, the Service still refuses connections for about " (include "redleader.handoverDelay" .) " "
-  "(handoverDelay), or until the slowest request ends." }}
+{{ print "During a handover, the Service still refuses connections for about "
+  (include "redleader.internal.handoverDelay" .) " (handoverDelay), or until the slowest request ends." }}
   {{- else -}}
 {{ print "The proxy passes requests to the app only on the leader. "
   "During a handover it holds them, and then forwards them to the new leader." }}
   {{- end }}
-  {{- range include "redleader.proxiedPorts" $ | fromJsonArray }}
+  {{- range include "redleader.internal.proxiedPorts" $ | fromJsonArray }}
     {{- $behaviour := "TCP; a handover closes open connections" }}
     {{- if eq .proxy "http" }}
       {{- $behaviour = "plain HTTP/1.1; clients keep their connections" }}
     {{- end }}
   {{ .name }}: proxy port {{ int64 .proxyPort }}, app port {{ int64 .port }}, {{ $behaviour }}
   {{- end }}
-{{ print "Point ingress controllers to the Service " (include "redleader.replicasServiceName" .) ", "
+{{ print "Point ingress controllers to the Service " (include "redleader.internal.replicasServiceName" .) ", "
   "as the values ingress and httpRoute do: see docs/guides/high-availability.md." }}
 {{ print "A Service of your own needs the port's name as its targetPort, such as targetPort: "
-  (include "redleader.proxiedPorts" . | fromJsonArray | first).name "." }}
+  (include "redleader.internal.proxiedPorts" . | fromJsonArray | first).name "." }}
 {{ print "The app's port number bypasses the proxy, and a deleted leader's app then serves alongside its successor: "
   "see docs/guides/proxy.md." }}
 {{- end -}}
 
 {{/* Explains what a handover does to connections that go directly to the app. */}}
-{{- define "redleader.withoutProxyNote" -}}
-{{ print "The Service then rejects new connections for about " (include "redleader.handoverDelay" .) " "
+{{- define "redleader.internal.withoutProxyNote" -}}
+{{ print "The Service then rejects new connections for about " (include "redleader.internal.handoverDelay" .) " "
   "(handoverDelay), and afterwards sends them to the new leader." }}
 
 WARNING: Open connections, such as HTTP keep-alive or gRPC, stay with the former leader.
@@ -124,8 +125,8 @@ With `--set proxy.enabled=true`, only the leader's app gets requests: see docs/g
 {{- end -}}
 
 {{/* Explains the consequences if standbys are not Ready. */}}
-{{- define "redleader.onlyLeaderReadyNote" -}}
-  {{- if include "redleader.onlyLeaderReady" . -}}
+{{- define "redleader.internal.onlyLeaderReadyNote" -}}
+  {{- if include "redleader.internal.onlyLeaderReady" . -}}
     {{- $alternative := "use `redleader wait`" -}}
     {{- if .Values.wait.enabled -}}
       {{- $alternative = "this command has waited for a leader" -}}
@@ -142,11 +143,12 @@ The release keeps this mode. With `--set mode=label` all replicas are Ready, and
 Warns that an ordinary container can delay a handover. The kubelet stops the sidecar, which releases the lock, only
 after all of them. The proxy hands over first, and the wrapper stops together with them.
 */}}
-{{- define "redleader.extraContainersNote" -}}
+{{- define "redleader.internal.extraContainersNote" -}}
   {{- $releasesEarlier := or .Values.proxy.enabled .Values.wrap.enabled -}}
   {{- if and .Values.extraContainers .Values.app.image (not $releasesEarlier) -}}
     {{- $cost := "pauses the background work" -}}
-    {{- if and (include "redleader.ports" . | fromJsonArray) (include "redleader.routesToLeader" .) -}}
+    {{- $hasService := include "redleader.internal.ports" . | fromJsonArray -}}
+    {{- if and $hasService (include "redleader.internal.routesToLeader" .) -}}
       {{- $cost = "causes an outage" -}}
     {{- end -}}
     {{- $period := include "redleader.terminationGracePeriodSeconds" . -}}
@@ -161,11 +163,11 @@ A container that exits takes its pod out of the Service, so give a worker that c
 {{- end -}}
 
 {{/* Names the outages that a Lease, a single Redis node or an even number of them does not tolerate. */}}
-{{- define "redleader.backendNote" -}}
-  {{- $count := len (splitList "," (include "redleader.list" .)) }}
+{{- define "redleader.internal.backendNote" -}}
+  {{- $count := len (splitList "," (include "redleader.internal.list" .)) }}
   {{- if .Values.lease.enabled -}}
 The lock is a Lease: there is no leader during an API server outage. The Lease is kept after an uninstall.
-    {{- if lt (include "redleader.milliseconds" .Values.ttl | int64) 15000 }}
+    {{- if lt (include "redleader.internal.milliseconds" .Values.ttl | int64) 15000 }}
 {{ print "With ttl " .Values.ttl ", a leader survives only short API server outages. "
   "A Lease defaults to 15s: see docs/guides/lease-backend.md#api-server-outages." }}
     {{- end }}
@@ -177,15 +179,15 @@ There is only one Redis node: while it is unavailable, there is no leader.
 {{- end -}}
 
 {{/* Announces the delay of the first election, unless Helm has waited for it. */}}
-{{- define "redleader.firstLeaderNote" -}}
-  {{- if and (not .Values.wait.enabled) (or .Values.lease.enabled (include "redleader.ownNodes" .)) -}}
+{{- define "redleader.internal.firstLeaderNote" -}}
+  {{- if and (not .Values.wait.enabled) (or .Values.lease.enabled (include "redleader.internal.ownNodes" .)) -}}
 The first leader is elected after slightly more than one TTL.
   {{- end }}
 {{- end -}}
 
 {{/* Explains the availability of the bundled Redis nodes. */}}
-{{- define "redleader.bundledNodesNote" -}}
-  {{- if include "redleader.ownNodes" . -}}
+{{- define "redleader.internal.bundledNodesNote" -}}
+  {{- if include "redleader.internal.ownNodes" . -}}
 {{ print "The chart runs the Redis nodes itself. "
   "There is no leader after the loss of a Kubernetes node that has a majority of them." }}
 To survive the loss of any, three Redis nodes need three Kubernetes nodes and
@@ -201,7 +203,7 @@ Set nodes.priorityClassName={{ .Values.priorityClassName }} too.
 {{- end -}}
 
 {{/* Recommends the monitoring chart if this release installs rules or dashboards. */}}
-{{- define "redleader.duplicateMonitoringNote" -}}
+{{- define "redleader.internal.duplicateMonitoringNote" -}}
   {{- if or .Values.monitoring.rules.enabled .Values.monitoring.dashboards.enabled -}}
 monitoring.rules and monitoring.dashboards cover all locks, so each release that enables them installs a duplicate.
 Install the chart redleader-monitoring once instead.
@@ -209,16 +211,16 @@ Install the chart redleader-monitoring once instead.
 {{- end -}}
 
 {{/* Asks for the RBAC permissions that the replicas need, if the chart does not grant them. */}}
-{{- define "redleader.missingRbacNote" -}}
-  {{- if and (or (include "redleader.publishes" .) .Values.lease.enabled) (not .Values.rbac.create) -}}
+{{- define "redleader.internal.missingRbacNote" -}}
+  {{- if and (or (include "redleader.internal.publishes" .) .Values.lease.enabled) (not .Values.rbac.create) -}}
 {{ print "rbac.create is off: grant the service account " (include "redleader.serviceAccountName" .) " "
   "the RBAC permissions that docs/reference/permissions.md lists." }}
   {{- end }}
 {{- end -}}
 
 {{/* Warns if the replicas' Role is bound to the service account that all pods have by default. */}}
-{{- define "redleader.defaultAccountNote" -}}
-  {{- $hasRole := and .Values.rbac.create (or (include "redleader.publishes" .) .Values.lease.enabled) -}}
+{{- define "redleader.internal.defaultAccountNote" -}}
+  {{- $hasRole := and .Values.rbac.create (or (include "redleader.internal.publishes" .) .Values.lease.enabled) -}}
   {{- if and $hasRole (eq (include "redleader.serviceAccountName" .) "default") -}}
 WARNING: The replicas' Role is bound to the service account default, which other pods of the namespace use too.
 They get its RBAC permissions, such as to patch every pod. Set serviceAccount.name to an account for this release only.

@@ -1,14 +1,14 @@
 {{/* Parts of NOTES.txt that need a calculation. _note_sections.tpl has the longer texts. */}}
 
 {{/* Returns the argument of `kubectl exec` that selects the leader's pod if no Service does. */}}
-{{- define "redleader.leaderPod" -}}
-  {{- if include "redleader.publishesLabel" . -}}
+{{- define "redleader.internal.leaderPod" -}}
+  {{- if include "redleader.internal.publishesLabel" . -}}
     {{- $selector := list "redleader.dev/role=leader" -}}
     {{- range $key, $value := omit (include "redleader.selectorLabels" . | fromYaml) "app.kubernetes.io/component" -}}
       {{- $selector = append $selector (print $key "=" $value) -}}
     {{- end -}}
     $(kubectl -n {{ .Release.Namespace }} get pods -l {{ join "," $selector }} -o name)
-  {{- else if include "redleader.onlyLeaderReady" . -}}
+  {{- else if include "redleader.internal.onlyLeaderReady" . -}}
     {{- /* kubectl prefers a Ready pod. */ -}}
     deploy/{{ include "redleader.fullname" . }}
   {{- else -}}
@@ -17,9 +17,9 @@
 {{- end -}}
 
 {{/* Returns a warning if a leader survives a shorter outage of its backend than with the default values. */}}
-{{- define "redleader.toleranceNote" -}}
-  {{- $timing := include "redleader.timing" . | fromJson -}}
-  {{- $givenGrace := include "redleader.grace" . | include "redleader.milliseconds" | int64 -}}
+{{- define "redleader.internal.toleranceNote" -}}
+  {{- $timing := include "redleader.internal.timing" . | fromJson -}}
+  {{- $givenGrace := include "redleader.internal.grace" . | include "redleader.internal.milliseconds" | int64 -}}
   {{- $grace := $givenGrace | default (int64 $timing.grace) -}}
 
   {{- /* docs/concepts/timing.md has both formulas, and their results with the default values. */ -}}
@@ -30,7 +30,7 @@
   {{- if lt $tolerance (int64 $default) -}}
     {{- print "WARNING: A leader steps down if its backend stalls for " $tolerance " ms, "
       "instead of " $default " ms with the default values.\n"
-      "Raise ttl, or lower grace from " (include "redleader.duration" $grace) ": "
+      "Raise ttl, or lower grace from " (include "redleader.internal.duration" $grace) ": "
       "see docs/concepts/timing.md#timers-and-defaults." -}}
   {{- end -}}
 {{- end -}}
@@ -39,7 +39,7 @@
 Returns a warning if the lock's name refers to an environment variable that follows it, which the kubelet does not
 expand. Correcting the order here would change the lock during a rollout.
 */}}
-{{- define "redleader.unexpandedLockNote" -}}
+{{- define "redleader.internal.unexpandedLockNote" -}}
   {{- $appEnv := ternary .Values.app.env list .Values.wrap.enabled -}}
   {{- $lock := "" -}}
   {{- $late := list -}}

@@ -4,7 +4,7 @@
 Returns the settings common to all pods: (dict "context" CONTEXT "values" VALUES). VALUES are those of the replicas or
 of the Redis nodes.
 */}}
-{{- define "redleader.podSettings" -}}
+{{- define "redleader.internal.podSettings" -}}
   {{- $scheduling := pick .values "nodeSelector" "tolerations" "priorityClassName" -}}
   {{- $fields := merge $scheduling
     (dict "imagePullSecrets" .context.Values.imagePullSecrets "securityContext" .values.podSecurityContext) -}}
@@ -20,9 +20,11 @@ enableServiceLinks: false
 {{- end -}}
 
 {{/* Returns a pod's metadata: (dict "context" CONTEXT "values" VALUES "labels" LABELS "annotations" ANNOTATIONS) */}}
-{{- define "redleader.podMetadata" -}}
-labels: {{- include "redleader.overlay" (list .context.Values.commonLabels .values.podLabels .labels) | nindent 2 }}
-  {{- with include "redleader.overlay" (list .context.Values.commonAnnotations .values.podAnnotations .annotations) }}
+{{- define "redleader.internal.podMetadata" -}}
+  {{- $labelLayers := list .context.Values.commonLabels .values.podLabels .labels -}}
+  {{- $annotationLayers := list .context.Values.commonAnnotations .values.podAnnotations .annotations -}}
+labels: {{- include "redleader.internal.overlay" $labelLayers | nindent 2 }}
+  {{- with include "redleader.internal.overlay" $annotationLayers }}
 annotations: {{- . | nindent 2 }}
   {{- end }}
 {{- end -}}
@@ -32,7 +34,7 @@ Spreads pods over Kubernetes nodes and zones where possible, so that they do not
 instead of a second spread constraint: the scheduler ignores both constraints on a Kubernetes node that lacks either
 label, and small clusters have no zones. (dict "values" VALUES "selector" LABELS "hosts" POLICY "minDomains" NUMBER)
 */}}
-{{- define "redleader.spread" -}}
+{{- define "redleader.internal.spread" -}}
   {{- $isDefault := kindIs "invalid" .values.topologySpreadConstraints -}}
   {{- $selector := dict "matchLabels" .selector -}}
 

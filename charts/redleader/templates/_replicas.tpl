@@ -3,7 +3,7 @@ Returns the Deployment's `replicas`, or nothing. Kubernetes resets the field to 
 autoscaler this therefore returns the current count, unless the last manifest already omitted the field, or uses
 server-side apply and no longer owns it.
 */}}
-{{- define "redleader.replicas" -}}
+{{- define "redleader.internal.replicas" -}}
   {{- if kindIs "invalid" .Values.replicas -}}
     {{- with $running := lookup "apps/v1" "Deployment" .Release.Namespace (include "redleader.fullname" .) -}}
       {{- $isOmitted := dig "metadata" "annotations" "redleader.dev/autoscaled" "" $running -}}

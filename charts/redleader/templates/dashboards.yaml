@@ -1,7 +1,7 @@
 {{- include "redleader.values" . -}}
 {{- if .Values.monitoring.dashboards.enabled }}
   {{- $name := include "redleader.fullname" . }}
-  {{- include "redleader.dashboards" (dict
+  {{- include "redleader.internal.dashboards" (dict
     "context" .
     "name" $name
     "owner" (printf "%s/%s" .Release.Namespace $name)

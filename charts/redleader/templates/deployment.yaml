@@ -3,18 +3,19 @@
 {{- $selector := include "redleader.selectorLabels" . | fromYaml -}}
 {{- $podLabels := merge (include "redleader.podLabels" . | fromYaml) $selector -}}
 {{- $listAnnotations := include "redleader.listAnnotations" . | fromYaml -}}
-{{- $annotations := include "redleader.overlay" (list .Values.deploymentAnnotations $listAnnotations) | fromYaml -}}
+{{- $annotations := include "redleader.internal.overlay"
+  (list .Values.deploymentAnnotations $listAnnotations) | fromYaml -}}
 
-{{- $replicas := include "redleader.replicas" . -}}
+{{- $replicas := include "redleader.internal.replicas" . -}}
 {{- if not $replicas -}}
-  {{- /* This tells `redleader.replicas` in the next upgrade that the manifest had no count. */ -}}
+  {{- /* This tells `redleader.internal.replicas` in the next upgrade that the manifest had no count. */ -}}
   {{- $_ := set $annotations "redleader.dev/autoscaled" "true" -}}
 {{- end -}}
 
 {{- /* The library cannot know the Service, so it gets the selector in extraEnv, where a later entry wins. */ -}}
 {{- $replica := omit . "Values" -}}
 {{- $_ := set $replica "Values" (deepCopy .Values) -}}
-{{- with include "redleader.ownServiceSelectorEnv" . -}}
+{{- with include "redleader.internal.ownServiceSelectorEnv" . -}}
   {{- $_ := set $replica.Values "extraEnv" (concat (fromYamlArray .) ($.Values.extraEnv | default list)) -}}
 {{- end -}}
 
@@ -36,7 +37,7 @@ spec:
   template:
     {{- $podAnnotations := include "redleader.podAnnotations" . | fromYaml }}
     {{- $pod := dict "context" . "values" .Values "labels" $podLabels "annotations" $podAnnotations }}
-    metadata: {{- include "redleader.podMetadata" $pod | nindent 6 }}
+    metadata: {{- include "redleader.internal.podMetadata" $pod | nindent 6 }}
     spec:
       serviceAccountName: {{ include "redleader.serviceAccountName" . | quote }}
       automountServiceAccountToken: false
@@ -44,9 +45,9 @@ spec:
       {{- with include "redleader.readinessGates" . | trim }}
         {{- . | nindent 6 }}
       {{- end }}
-      {{- include "redleader.podSettings" (dict "context" . "values" .Values) | nindent 6 }}
+      {{- include "redleader.internal.podSettings" (dict "context" . "values" .Values) | nindent 6 }}
       {{- $spread := dict "values" .Values "selector" $selector "hosts" "ScheduleAnyway" }}
-      {{- include "redleader.spread" $spread | trim | nindent 6 }}
+      {{- include "redleader.internal.spread" $spread | trim | nindent 6 }}
 
       {{- if or .Values.app.image .Values.initContainers }}
       initContainers:
@@ -60,7 +61,7 @@ spec:
       {{- end }}
       containers:
         {{- if .Values.app.image }}
-        - {{ include "redleader.app" $replica | nindent 10 | trim }}
+        - {{ include "redleader.internal.app" $replica | nindent 10 | trim }}
         {{- else }}
         - {{ include "redleader.container" $replica | nindent 10 | trim }}
         {{- end }}

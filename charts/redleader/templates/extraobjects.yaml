@@ -1,5 +1,5 @@
 {{- include "redleader.values" . -}}
 {{- range .Values.extraObjects }}
 ---
-{{ include "redleader.evaluated" (dict "context" $ "value" .) }}
+{{ include "redleader.internal.evaluated" (dict "context" $ "value" .) }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- $name := include "redleader.fullname" . -}}
-{{- $port := include "redleader.port" . -}}
+{{- $port := include "redleader.internal.port" . -}}
 {{- if and .Values.monitoring.podMonitor.enabled .Values.monitoring.serviceMonitor.enabled }}
   {{- fail "monitoring.podMonitor and monitoring.serviceMonitor would scrape every pod twice: enable one of them" }}
 {{- end }}

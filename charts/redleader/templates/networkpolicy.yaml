@@ -8,38 +8,39 @@ spec:
     matchLabels: {{- include "redleader.selectorLabels" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    {{- with include "redleader.ports" . | fromJsonArray }}
+    {{- with include "redleader.internal.ports" . | fromJsonArray }}
     - ports:
         {{- range . }}
         - {port: {{ int64 .port }}, protocol: {{ .protocol | default "TCP" }}}
         {{- end }}
     {{- end }}
-    {{- with include "redleader.openProxyPorts" . | fromJsonArray }}
+    {{- with include "redleader.internal.openProxyPorts" . | fromJsonArray }}
     - ports:
         {{- range . }}
         - {port: {{ . }}, protocol: TCP}
         {{- end }}
     # The peer port has no authentication.
-    - ports: [{port: {{ include "redleader.peerPort" $ }}, protocol: TCP}]
+    - ports: [{port: {{ include "redleader.internal.peerPort" $ }}, protocol: TCP}]
       from:
         - podSelector:
             matchLabels: {{- include "redleader.selectorLabels" $ | nindent 14 }}
     {{- end }}
     # By number: some network plugins do not resolve the names of a native sidecar's ports.
-    - ports: [{port: {{ include "redleader.port" . }}, protocol: TCP}]
+    - ports: [{port: {{ include "redleader.internal.port" . }}, protocol: TCP}]
       {{- with .Values.networkPolicy.from }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
 
-  {{- if include "redleader.ownNodes" . }}
+  {{- if include "redleader.internal.ownNodes" . }}
 ---
 # Restricts access to the Redis nodes, because any client that can write the lock's keys controls the election.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: {{- include "redleader.metadata" (dict "context" . "name" (include "redleader.nodesName" .)) | nindent 2 }}
+    {{- $name := include "redleader.internal.nodesName" . }}
+metadata: {{- include "redleader.metadata" (dict "context" . "name" $name) | nindent 2 }}
 spec:
   podSelector:
-    matchLabels: {{- include "redleader.nodeSelectorLabels" . | nindent 6 }}
+    matchLabels: {{- include "redleader.internal.nodeSelectorLabels" . | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
     - ports: [{port: redis, protocol: TCP}]
@@ -47,7 +48,7 @@ spec:
         - podSelector:
             matchLabels: {{- include "redleader.selectorLabels" . | nindent 14 }}
         - podSelector:
-            matchLabels: {{- include "redleader.hookPodLabels" . | nindent 14 }}
+            matchLabels: {{- include "redleader.internal.hookPodLabels" . | nindent 14 }}
         {{- with .Values.networkPolicy.nodesFrom }}
           {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -1,7 +1,7 @@
 {{- include "redleader.values" . -}}
-{{- if include "redleader.ownNodes" . }}
-  {{- $name := include "redleader.nodesName" . }}
-  {{- $selector := include "redleader.nodeSelectorLabels" . | fromYaml }}
+{{- if include "redleader.internal.ownNodes" . }}
+  {{- $name := include "redleader.internal.nodesName" . }}
+  {{- $selector := include "redleader.internal.nodeSelectorLabels" . | fromYaml }}
 # A drain evicts one Redis node at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,10 +1,10 @@
 {{- include "redleader.values" . -}}
-{{- if include "redleader.ownNodes" . }}
-  {{- $name := include "redleader.nodesName" . }}
-  {{- $selector := include "redleader.nodeSelectorLabels" . | fromYaml }}
+{{- if include "redleader.internal.ownNodes" . }}
+  {{- $name := include "redleader.internal.nodesName" . }}
+  {{- $selector := include "redleader.internal.nodeSelectorLabels" . | fromYaml }}
 
   {{- $existing := dict }}
-  {{- if eq (include "redleader.passwordSecret" .) $name }}
+  {{- if eq (include "redleader.internal.passwordSecret" .) $name }}
     {{- $existing = lookup "v1" "Secret" .Release.Namespace $name | default dict }}
   {{- end }}
 

@@ -1,7 +1,7 @@
 {{- include "redleader.values" . -}}
-{{- if include "redleader.ownNodes" . }}
-  {{- $name := include "redleader.nodesName" . }}
-  {{- $selector := include "redleader.nodeSelectorLabels" . | fromYaml }}
+{{- if include "redleader.internal.ownNodes" . }}
+  {{- $name := include "redleader.internal.nodesName" . }}
+  {{- $selector := include "redleader.internal.nodeSelectorLabels" . | fromYaml }}
 # The StatefulSet's headless Service.
 apiVersion: v1
 kind: Service

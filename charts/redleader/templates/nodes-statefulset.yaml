@@ -1,7 +1,7 @@
 {{- include "redleader.values" . -}}
-{{- if include "redleader.ownNodes" . }}
-  {{- $name := include "redleader.nodesName" . }}
-  {{- $selector := include "redleader.nodeSelectorLabels" . | fromYaml }}
+{{- if include "redleader.internal.ownNodes" . }}
+  {{- $name := include "redleader.internal.nodesName" . }}
+  {{- $selector := include "redleader.internal.nodeSelectorLabels" . | fromYaml }}
 
   {{- /* With fewer than three Redis nodes, a restart or an eviction ends the leadership. */}}
   {{- $toleratesRestart := ge (int .Values.nodes.count) 3 }}
@@ -12,11 +12,11 @@
   protect a drain, because a PodDisruptionBudget counts Ready pods.
   */}}
   {{- $routingSeconds := ternary 12 0 $toleratesRestart }}
-  {{- $secondsToReady := include "redleader.secondsToVote" . | int64 | add $routingSeconds }}
+  {{- $secondsToReady := include "redleader.internal.secondsToVote" . | int64 | add $routingSeconds }}
 
   {{- $podAnnotations := dict }}
   {{- if and (not .Values.nodes.persistence.enabled) $toleratesRestart }}
-    {{- $podAnnotations = include "redleader.safeToEvict"
+    {{- $podAnnotations = include "redleader.internal.safeToEvict"
       (dict "context" . "values" .Values.nodes "volumes" (list "data")) | fromYaml }}
   {{- end }}
 
@@ -38,21 +38,21 @@ spec:
     matchLabels: {{- toYaml $selector | nindent 6 }}
   template:
     {{- $pod := dict "context" . "values" .Values.nodes "labels" $selector "annotations" $podAnnotations }}
-    metadata: {{- include "redleader.podMetadata" $pod | nindent 6 }}
+    metadata: {{- include "redleader.internal.podMetadata" $pod | nindent 6 }}
     spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 10
-      {{- include "redleader.podSettings" (dict "context" . "values" .Values.nodes) | nindent 6 }}
+      {{- include "redleader.internal.podSettings" (dict "context" . "values" .Values.nodes) | nindent 6 }}
       {{- $spread := dict
         "values" .Values.nodes
         "selector" $selector
         "hosts" .Values.nodes.spread
         "minDomains" .Values.nodes.minDomains }}
-      {{- include "redleader.spread" $spread | trim | nindent 6 }}
+      {{- include "redleader.internal.spread" $spread | trim | nindent 6 }}
       containers:
         - name: node
           {{- $imageParts := dict "context" . "image" $image "digest" .Values.nodes.imageDigest }}
-          image: {{ include "redleader.imageOf" $imageParts | quote }}
+          image: {{ include "redleader.internal.imageOf" $imageParts | quote }}
           {{- with .Values.nodes.imagePullPolicy }}
           imagePullPolicy: {{ . }}
           {{- end }}
@@ -60,7 +60,7 @@ spec:
           env:
             - name: PASSWORD
               valueFrom:
-                secretKeyRef: {name: {{ include "redleader.passwordSecret" . | quote }}, key: password}
+                secretKeyRef: {name: {{ include "redleader.internal.passwordSecret" . | quote }}, key: password}
           ports: [{name: redis, containerPort: 6379}]
           # A node becomes Ready only after it can vote, so the PodDisruptionBudget protects the other nodes until then.
           # Replicas can connect to it earlier.

@@ -2,7 +2,7 @@
 {{- $hasStandbys := or (kindIs "invalid" .Values.replicas) (gt (int64 .Values.replicas) 1) -}}
 {{- $isEnabled := .Values.pdb.enabled -}}
 {{- if kindIs "invalid" $isEnabled -}}
-  {{- $isEnabled = and (not (include "redleader.isGated" .)) $hasStandbys -}}
+  {{- $isEnabled = and (not (include "redleader.internal.isGated" .)) $hasStandbys -}}
 {{- end -}}
 
 {{- if $isEnabled }}

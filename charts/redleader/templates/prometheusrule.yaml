@@ -1,7 +1,7 @@
 {{- include "redleader.values" . -}}
 {{- $rules := .Values.monitoring.rules }}
 {{- if $rules.enabled }}
-  {{- include "redleader.prometheusRule" (dict
+  {{- include "redleader.internal.prometheusRule" (dict
     "context" .
     "name" (include "redleader.fullname" .)
     "file" ((index .Subcharts "redleader-files").Files.Get "rules.yaml")

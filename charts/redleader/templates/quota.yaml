@@ -9,11 +9,11 @@ A ResourceQuota rejects the pods but not their Deployment, so an install would t
 {{- /* Fails if a container lacks a resource that a quota counts. Helm prints this name if a lookup is forbidden. */}}
 {{- define "redleader: allow listing resourcequotas and limitranges, or set wait.enabled=false" }}
   {{- /* Each container's resources, by the name of the value that sets them. */}}
-  {{- $containers := dict "resources" (include "redleader.resources" (dict "values" .Values) | fromJson) }}
+  {{- $containers := dict "resources" (include "redleader.internal.resources" (dict "values" .Values) | fromJson) }}
   {{- if .Values.app.image }}
     {{- $_ := set $containers "app.resources" .Values.app.resources }}
   {{- end }}
-  {{- if include "redleader.ownNodes" . }}
+  {{- if include "redleader.internal.ownNodes" . }}
     {{- $_ := set $containers "nodes.resources" .Values.nodes.resources }}
   {{- end }}
   {{- range $key := list "initContainers" "extraContainers" }}
@@ -40,7 +40,7 @@ A ResourceQuota rejects the pods but not their Deployment, so an install would t
       {{- range $key, $given := $containers }}
         {{- /* The request defaults to the limit. */}}
         {{- $sources := list ($given).limits (index ($given | default dict) $bound) (index $defaults $bound) }}
-        {{- $known := include "redleader.overlay" $sources | fromYaml }}
+        {{- $known := include "redleader.internal.overlay" $sources | fromYaml }}
         {{- if not (hasKey $known $resource) }}
           {{- $missing = append $missing (printf "%s.%s.%s" $key $bound $resource) }}
         {{- end }}

@@ -1,5 +1,5 @@
 {{- include "redleader.values" . -}}
-{{- with include "redleader.ports" . | fromJsonArray }}
+{{- with include "redleader.internal.ports" . | fromJsonArray }}
   {{- $metadata := dict
     "context" $
     "name" (include "redleader.hostName" $)
@@ -26,5 +26,5 @@ spec:
     {{- if include "redleader.selectsRole" $ }}
     redleader.dev/role: leader
     {{- end }}
-  ports: {{- include "redleader.servicePorts" . | trim | nindent 4 }}
+  ports: {{- include "redleader.internal.servicePorts" . | trim | nindent 4 }}
 {{- end }}

@@ -1,0 +1,59 @@
+{{/* Routing modes, which determine the replicas that get requests. */}}
+
+{{/* Returns the configured mode, or else the running release's mode, or else `label`. */}}
+{{- define "redleader.internal.mode" -}}
+  {{- include "redleader.values" . -}}
+  {{- if .Values.mode -}}
+    {{- .Values.mode -}}
+  {{- else -}}
+    {{- (include "redleader.internal.running" . | fromJson).mode | default "label" -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* True in the modes that keep standbys out of the Service by their readiness. */}}
+{{- define "redleader.internal.isGated" -}}
+  {{- if has (include "redleader.internal.mode" .) (list "readiness" "gate") -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/* True if every replica gets requests, and only the app's background work follows the leader. */}}
+{{- define "redleader.servesOnAll" -}}
+  {{- if eq (include "redleader.internal.mode" .) "all" -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/* True if the new or the running pods are in mode `label`. */}}
+{{- define "redleader.internal.isOrLeavesLabelMode" -}}
+  {{- $modes := list (include "redleader.internal.mode" .) (include "redleader.internal.running" . | fromJson).mode -}}
+  {{- if has "label" $modes -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/*
+True if the Service selects the leader by label. It stays true for the upgrade from mode `label` to a gated mode,
+because the old standbys are Ready until the rollout replaces them. In mode `all`, they may have requests at once.
+*/}}
+{{- define "redleader.selectsRole" -}}
+  {{- if and (include "redleader.internal.isOrLeavesLabelMode" .) (not (include "redleader.servesOnAll" .)) -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/* True if standbys must be kept from receiving requests. A wrapped worker without ports receives none. */}}
+{{- define "redleader.internal.routesToLeader" -}}
+  {{- include "redleader.values" . -}}
+  {{- $getsRequests := or (not .Values.wrap.enabled) .Values.app.port .Values.app.ports -}}
+  {{- if and $getsRequests (not (include "redleader.servesOnAll" .)) -}}
+    true
+  {{- end -}}
+{{- end -}}
+
+{{/* True if only the leader is Ready. */}}
+{{- define "redleader.internal.onlyLeaderReady" -}}
+  {{- if and (include "redleader.internal.routesToLeader" .) (include "redleader.internal.isGated" .) -}}
+    true
+  {{- end -}}
+{{- end -}}
