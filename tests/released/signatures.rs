@@ -1,66 +1,75 @@
 //! Generates code that uses every path, function, constant, field, variant and trait in a library's rustdoc JSON.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::syntax::{HIDDEN, Syntax, each, text, variant};
-
-type Paths = BTreeMap<String, BTreeSet<String>>;
+use crate::syntax::{HIDDEN, Paths, Syntax, definition, each, text, variant};
 
 /// Traits that stable Rust cannot name.
 const UNSTABLE: [&str; 3] = ["Freeze", "StructuralPartialEq", "UnsafeUnpin"];
 
-/// Statements that contain one of these fragments are omitted.
-const LEFT_OUT: [&str; 4] = [
-    HIDDEN,
-    // 0.3.0 put a type of its own into `ElectorError::Metrics`, and only one of the two can be kept.
-    "let _: prometheus::Error",
-    // 0.3.0 added variants to `Event`, which no function of the library returns.
-    "match it { It::Elected { .. } => {} It::SteppingDown",
-    // 0.3.0 also added variants to `Kind`, which has been non-exhaustive since.
-    "match it { It::Timeout",
-];
+const ATTRIBUTES: &str =
+    "#![allow(unused, drop_bounds, clippy::all, clippy::wildcard_enum_match_arm, reason = \"generated\")]";
 
-/// Generates uses of the items whose paths begin with a word of `library`, and of all items in their signatures.
-/// Omits the blocks that are already in `seen`, and adds the others to it.
-/// Returns `None` if every item has been seen.
-pub fn of(list: &Value, library: &str, seen: &mut BTreeSet<String>) -> Option<String> {
+/// An item, with the rustdoc JSON of the crate that defines it.
+#[derive(Clone, Copy)]
+struct Defined<'a> {
+    list: &'a Value,
+    item: &'a Value,
+}
+
+/// The items of both crates, by the path of their definition. Their ids are valid only within one crate.
+type Definitions<'a> = BTreeMap<String, Defined<'a>>;
+
+/// Generates uses of all items that `library` exports, including those that it re-exports from `core`.
+pub fn of(library: &Value, core: &Value) -> String {
+    let definitions: Definitions<'_> = [library, core].into_iter().flat_map(definitions).collect();
     let mut paths = Paths::new();
-    let name = text(&item(list, &list["root"])["name"]);
-    walk(list, &list["root"], name, &mut paths);
-    let is_wanted = |path: &String| library.split(' ').any(|start| path.starts_with(&format!("{name}::{start}")));
-    let named = paths.iter().filter(|(_, paths)| paths.iter().any(is_wanted)).map(|(id, _)| id.clone()).collect();
-    let mut syntax = Syntax { list, paths: &paths, this: String::new(), named };
+    walk(&definitions, "redleader", "redleader", &mut paths);
+
     let mut blocks = BTreeMap::new();
-    while let Some(id) = syntax.named.pop() {
-        let path = paths[&id].first().unwrap();
-        blocks.entry(path).or_insert_with(|| {
-            let others = paths[&id].iter().skip(1).map(|other| format!("use {other} as _;"));
-            let lines: Vec<String> = others.chain(uses(&mut syntax, &list["index"][&id])).collect();
-            let lines: String = lines
-                .iter()
-                .filter(|line| !LEFT_OUT.iter().any(|part| line.contains(part)))
-                .map(|line| format!("    {{ {line} }}\n"))
-                .collect();
-            format!("const _: fn() = || {{\n    use {path} as It;\n{lines}}};\n")
-        });
+    for (name, exported) in &paths {
+        let Defined { list, item } = definitions[name];
+        let mut syntax = Syntax { list, paths: &paths, this: String::new() };
+        let path = exported.first().unwrap();
+        let others = exported.iter().skip(1).map(|other| format!("use {other} as _;"));
+        let lines = others.chain(uses(&mut syntax, item));
+        let lines: String = lines.map(|line| format!("    {{ {line} }}\n")).collect();
+        blocks.insert(path, format!("const _: fn() = || {{\n    use {path} as It;\n{lines}}};\n"));
     }
-    let head = "//! Written by `tests/released/main.rs`.\n\n\
-                #![allow(clippy::all, clippy::wildcard_enum_match_arm, drop_bounds, reason = \"generated\")]\n\n";
-    let added: String = blocks.into_values().filter(|block| seen.insert(block.clone())).collect();
-    (!added.is_empty()).then(|| head.to_owned() + &added)
+    format!("\n{ATTRIBUTES}\n\n{}", String::from_iter(blocks.into_values()))
 }
 
 fn item<'a>(list: &'a Value, id: &Value) -> &'a Value {
     &list["index"][id.to_string()]
 }
 
-fn walk(list: &Value, id: &Value, path: &str, paths: &mut Paths) {
-    paths.entry(id.to_string()).or_default().insert(path.to_owned());
-    for child in each(&item(list, id)["inner"]["module"]["items"]).map(|id| item(list, id)) {
+/// Returns the items that a crate defines.
+fn definitions(list: &Value) -> impl Iterator<Item = (String, Defined<'_>)> {
+    let items = list["index"].as_object().unwrap().values();
+    items.filter_map(move |item| Some((definition(list, &item["id"])?, Defined { list, item })))
+}
+
+/// Returns true if an item is neither hidden nor deprecated.
+fn is_documented(item: &Value) -> bool {
+    let is_hidden = each(&item["attrs"]).any(|attribute| attribute["other"] == "#[doc(hidden)]");
+    !is_hidden && item["deprecation"].is_null()
+}
+
+/// Records that the item with the definition `name` is exported as `path`, and then the items in it.
+fn walk(definitions: &Definitions<'_>, name: &str, path: &str, paths: &mut Paths) {
+    let defined = definitions[name];
+    if !is_documented(defined.item) {
+        return;
+    }
+    paths.entry(name.to_owned()).or_default().insert(path.to_owned());
+
+    let children = each(&defined.item["inner"]["module"]["items"]).map(|id| item(defined.list, id));
+    for child in children.filter(|child| is_documented(child)) {
         let child = child["inner"].get("use").unwrap_or(child);
-        walk(list, &child["id"], &format!("{path}::{}", text(&child["name"])), paths);
+        let name = definition(defined.list, &child["id"]).unwrap_or_else(|| panic!("no definition of {child}"));
+        walk(definitions, &name, &format!("{path}::{}", text(&child["name"])), paths);
     }
 }
 
@@ -82,15 +91,18 @@ fn uses(syntax: &mut Syntax<'_>, it: &Value) -> Vec<String> {
         lines.extend(with_fields.map(|case| fields(syntax, &name(case), case)));
     }
     let mut traits = Vec::new();
-    for block in each(&inner["impls"]).map(|id| &item(list, id)["inner"]["impl"]) {
+    let blocks = each(&inner["impls"]).map(|id| item(list, id)).filter(|block| is_documented(block));
+    for block in blocks.map(|block| &block["inner"]["impl"]) {
         let is_own = block["for"]["resolved_path"]["id"] == it["id"] && block["blanket_impl"].is_null();
         if block["trait"].is_null() {
-            let members = each(&block["items"]).map(|id| item(list, id));
+            let members = each(&block["items"]).map(|id| item(list, id)).filter(|member| is_documented(member));
             lines.extend(members.filter_map(|one| value(syntax, &format!("<It>::{}", text(&one["name"])), one)));
         } else if is_own && block["is_negative"] == false && !UNSTABLE.contains(&text(&block["trait"]["path"])) {
             traits.push(syntax.path(&block["trait"]));
         }
     }
+    // `Node` converts from a type that only the binary uses.
+    traits.retain(|name| !name.contains(HIDDEN));
     if !traits.is_empty() {
         lines.push(format!("fn is<T: {}>() {{}} is::<It>();", traits.join(" + ")));
     }
@@ -103,7 +115,7 @@ fn may_grow(it: &Value) -> bool {
 
 /// Generates a pattern for a struct or variant. It is exhaustive unless the type has private fields or is
 /// non-exhaustive.
-fn fields(syntax: &mut Syntax<'_>, name: &str, it: &Value) -> String {
+fn fields(syntax: &Syntax<'_>, name: &str, it: &Value) -> String {
     let shape = variant(&variant(&it["inner"]).1["kind"]).1;
     let ids = shape.get("fields").unwrap_or(shape);
     let is_open = may_grow(it) || shape["has_stripped_fields"] == true || each(ids).any(Value::is_null);
@@ -121,7 +133,7 @@ fn fields(syntax: &mut Syntax<'_>, name: &str, it: &Value) -> String {
 }
 
 /// Generates a read of a constant, or a call of a function from a wrapper with the same signature.
-fn value(syntax: &mut Syntax<'_>, name: &str, it: &Value) -> Option<String> {
+fn value(syntax: &Syntax<'_>, name: &str, it: &Value) -> Option<String> {
     let (kind, inner) = variant(&it["inner"]);
     if matches!(kind, "constant" | "assoc_const") {
         // Leave an array's length open, because a list of all variants grows with the enum.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-/// The placeholder for a type that the JSON does not list.
+/// The placeholder for a type that the documentation hides.
 pub const HIDDEN: &str = "(hidden)";
 
 /// Iterates over a JSON array. A missing array is empty.
@@ -22,18 +22,24 @@ pub fn variant(value: &Value) -> (&str, &Value) {
     entry.map_or((text(value), &Value::Null), |(name, content)| (name, content))
 }
 
+/// The public paths of each item, by the path of its definition.
+pub type Paths = BTreeMap<String, BTreeSet<String>>;
+
+/// Returns the path at which an item is defined, if the JSON lists it.
+pub fn definition(list: &Value, id: &Value) -> Option<String> {
+    let path = list["paths"][id.to_string()]["path"].as_array()?;
+    Some(path.iter().map(text).collect::<Vec<_>>().join("::"))
+}
+
 pub struct Syntax<'a> {
     pub list: &'a Value,
-    /// The public paths of each item, by its id.
-    pub paths: &'a BTreeMap<String, BTreeSet<String>>,
+    pub paths: &'a Paths,
     /// The type that replaces `Self`.
     pub this: String,
-    /// The items of the crate that were named.
-    pub named: Vec<String>,
 }
 
 impl Syntax<'_> {
-    pub fn of(&mut self, kind: &Value) -> String {
+    pub fn of(&self, kind: &Value) -> String {
         match variant(kind) {
             ("", _) => "()".to_owned(),
             ("generic", name) if name == "Self" => self.this.clone(),
@@ -60,12 +66,12 @@ impl Syntax<'_> {
         }
     }
 
-    pub fn join(&mut self, list: &Value, between: &str) -> String {
+    pub fn join(&self, list: &Value, between: &str) -> String {
         each(list).map(|kind| self.of(kind)).collect::<Vec<_>>().join(between)
     }
 
-    pub fn path(&mut self, path: &Value) -> String {
-        let name = self.name(&path["id"].to_string());
+    pub fn path(&self, path: &Value) -> String {
+        let name = self.name(&path["id"]);
         match variant(&path["args"]) {
             ("parenthesized", call) => {
                 format!("{name}({}) -> {}", self.join(&call["inputs"], ", "), self.of(&call["output"]))
@@ -81,17 +87,17 @@ impl Syntax<'_> {
         }
     }
 
-    fn name(&mut self, id: &str) -> String {
-        if let Some(paths) = self.paths.get(id) {
-            self.named.push(id.to_owned());
+    fn name(&self, id: &Value) -> String {
+        let Some(defined) = definition(self.list, id) else { return HIDDEN.to_owned() };
+        if let Some(paths) = self.paths.get(&defined) {
             return paths.first().unwrap().clone();
         }
         // Rustdoc gives the defining module, which in the standard library is a private one below the public path.
-        match each(&self.list["paths"][id]["path"]).map(text).collect::<Vec<_>>()[..] {
+        match defined.split("::").collect::<Vec<_>>()[..] {
             ["std" | "core" | "alloc", module, .., name] => format!("std::{module}::{name}"),
-            [] => HIDDEN.to_owned(),
             ["prometheus", .., name] => format!("prometheus::{name}"),
-            ref path => path.join("::"),
+            ["redleader", ..] => HIDDEN.to_owned(),
+            _ => defined,
         }
     }
 }
