@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use test_support::{
-    Checker, Released, Replica, ReplicaOptions, SOON, Server, assert_safe, boot_ms, eventually, figure, stays_true,
-    wait_until,
+    Checker, Replica, ReplicaOptions, SOON, Server, assert_safe, boot_ms, eventually, figure, stays_true, wait_until,
 };
 
 use crate::callers::{Post, connect, kept_connection};
 use crate::journal::Journal;
 use crate::nodes::{lock, start_nodes};
-use crate::pod::Template;
+use crate::pod::{Template, last_release};
 
 #[test]
 #[ignore = "needs Go: make test-all"]
@@ -131,10 +130,9 @@ fn resign_to_moves_the_requests_to_the_named_replica() {
 
 #[test]
 #[ignore = "needs Go and an earlier release: make test-all"]
-fn a_release_without_the_proxy_shares_an_election_with_it() {
+fn a_sidecar_of_the_last_release_without_the_proxy_shares_an_election_with_it() {
     let (nodes, template) = (start_nodes(), Template::DEFAULT);
-    let binary = Released::newest_without("proxy").binary().expect("the release is not built: use make test-all");
-    let options = ReplicaOptions::new(&lock(), "old", &nodes.urls()).binary(binary);
+    let options = ReplicaOptions::new(&lock(), "old", &nodes.urls()).binary(last_release());
     let options = options.args(["--ttl", &format!("{}ms", template.ttl), "--node-timeout", "200ms"]);
     let first = options.clone().start();
     first.wait_elected(1, SOON);

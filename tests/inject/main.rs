@@ -18,5 +18,6 @@ mod properties;
 mod rejections;
 mod resources;
 mod storage;
+mod stored;
 mod summary;
 mod tools;

@@ -168,12 +168,14 @@ mod monitoring {
     mod shutdown_log;
 }
 
-/// The guarantees of the manual and of earlier releases.
+/// The guarantees of the manual and of the last release.
 mod contract {
     mod compatibility;
     pub mod documented;
     pub mod interfaces;
+    mod json_types;
     mod recipes;
+    mod stored;
     mod tutorial;
     pub mod version_skew;
 }

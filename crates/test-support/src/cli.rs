@@ -10,7 +10,7 @@ pub fn redleader(words: &[&str], env: &[(&str, &str)]) -> Output {
     redleader_at(&binary(), words, env)
 }
 
-/// Runs another binary in the same way, such as that of an earlier release.
+/// Runs another binary in the same way, such as that of the last release.
 pub fn redleader_at(binary: &Path, words: &[&str], env: &[(&str, &str)]) -> Output {
     let mut command = Command::new(binary);
     // The tests may themselves run in a pod.

@@ -451,8 +451,7 @@ impl Replica {
         self.end().filter(|_| is_killed)
     }
 
-    /// Returns true if it exited with code 0 without logging the end of a leadership. Releases up to 0.5.0 wait only
-    /// briefly for their log writer at exit, so on an overloaded host this happens to them.
+    /// Returns true if it exited with code 0 without logging the end of a leadership.
     pub fn has_truncated_log(&self) -> bool {
         let is_clean_exit = !self.is_running() && self.wait_exit(Duration::from_secs(10)) == 0;
         is_clean_exit && terms(&self.identity, &self.log(), None).iter().any(|term| term.end.is_none())

@@ -1,5 +1,5 @@
 //! Backward compatibility with the last release. Both binaries get the same input side by side, so the expected values
-//! come from the release itself instead of a list. `scripts/test` runs these tests against each release.
+//! come from the release itself instead of a list.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -7,11 +7,16 @@ use std::path::{Path, PathBuf};
 use redleader_core::name::Owner;
 use serde_json::Value as Json;
 
-use crate::contract::interfaces::{commands, documented_codes, flags, run_with_file_limit, sample};
+use crate::contract::interfaces::{
+    ALL_METRICS, METRICS, commands, documented_codes, flags, run_with_file_limit, sample,
+};
+use crate::contract::json_types::{Types, changed, types, types_of};
 use crate::contract::version_skew::last_release;
+use test_support::markdown::table;
 use test_support::{
-    Certificates, Checker, Data, Flavour, LogLine, Port, Released, Replica, ReplicaOptions, SOON, Server,
-    ServerOptions, Servers, TempDir, assert_safe, binary, eventually, figure, redleader_at, wait_until,
+    Certificates, Checker, Data, Flavour, HttpConnection, LogLine, Port, Released, Replica, ReplicaOptions, Responder,
+    Response, SOON, Server, ServerOptions, Servers, TempDir, assert_safe, binary, eventually, figure, redleader_at,
+    wait_until,
 };
 
 const PASSWORD: &str = "S3cr3t";
@@ -123,25 +128,24 @@ fn every_exit_code_means_the_same() {
     server.cont();
     assert_eq!(codes[1], codes[0], "exit codes differ from the last release");
     let documented = ["run", "status", "doctor", "wait"].map(|command| documented_codes(&both.last, command)).concat();
-    // `supervision::stops` covers SIGHUP, which did not end a wrapper in these releases.
+    // `supervision::stops` covers 129, which needs `--stop-signal HUP`.
     let uncovered: Vec<i32> = documented.into_iter().filter(|code| *code != 129 && !codes[0].contains(code)).collect();
     assert!(uncovered.is_empty(), "no case covers the exit codes {uncovered:?}");
 }
 
-/// Flags that were added in 0.3.0, in sets that can be combined.
-const SINCE_0_3_0: [&str; 2] = [
+/// Flags for priorities and scheduled jobs, in sets that can be combined.
+const JOB_FLAGS: [&str; 2] = [
     "--priority low --allow-unseen-failover --wait-at-most 20s --if-held 9",
     "--prefer-zone north --zone south --keep-for 1s --keep-after any",
 ];
 
 #[test]
 #[ignore = "needs an earlier release: make test-all"]
-fn a_job_with_the_flags_of_0_3_0_ends_the_same() {
+fn a_job_with_a_priority_or_a_schedule_ends_the_same() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
-    let supports_flags = |binary: &&PathBuf| **binary == both.this || flags(binary, "run").contains_key("--priority");
-    for binary in [&both.last, &both.this].into_iter().filter(supports_flags) {
-        for words in SINCE_0_3_0 {
+    for binary in [&both.last, &both.this] {
+        for words in JOB_FLAGS {
             let options = ReplicaOptions::new("job", "a", &[server.url()]).binary(binary.clone());
             let options = options.args(["--ttl", "2s", "--node-timeout", "300ms"]).args(words.split(' '));
             let job = options.child(["sh", "-c", "exit 7"]).start();
@@ -159,8 +163,7 @@ fn stop_target_and_app_detect_have_the_same_effect() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let [stop_target, app_detect] = APP_FLAGS;
-    let supports_flags = |binary: &&PathBuf| **binary == both.this || flags(binary, "run").contains_key(stop_target);
-    for binary in [&both.last, &both.this].into_iter().filter(supports_flags) {
+    for binary in [&both.last, &both.this] {
         let options = ReplicaOptions::new("job", "a", &[server.url()]).binary(binary.clone());
         let options = options.args(["--ttl", "2s", "--node-timeout", "300ms"]);
         let script = "trap : TERM; sh -c 'echo started; cat; echo finished'";
@@ -185,8 +188,7 @@ const LIVENESS_CHECK: &str = "--liveness-check";
 fn a_failed_liveness_check_has_the_same_effect() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
-    let has_flag = |binary: &&PathBuf| flags(binary, "run").contains_key(LIVENESS_CHECK);
-    for (binary, lock) in [&both.last, &both.this].into_iter().filter(has_flag).zip(["first", "second"]) {
+    for (binary, lock) in [&both.last, &both.this].into_iter().zip(["first", "second"]) {
         let probe = r#"{"exec": {"command": ["false"]}, "failureThreshold": 1, "timeoutSeconds": 20}"#;
         let options = ReplicaOptions::new(lock, "a", &[server.url()]).binary(binary.clone());
         let options = options.args(["--ttl", "2s", "--node-timeout", "300ms", "--proxy-startup-check", "file:/"]);
@@ -197,7 +199,7 @@ fn a_failed_liveness_check_has_the_same_effect() {
     }
 }
 
-/// Flags that 0.7.0 added to the wrapper.
+/// Flags for the failures of a wrapped app.
 const FAILURE_FLAGS: [&str; 2] = ["--readiness-check", "--exit-on-failure"];
 
 #[test]
@@ -207,8 +209,7 @@ fn a_readiness_check_and_an_exit_on_failure_have_the_same_effect() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let files = TempDir::new();
     let [readiness_check, exit_on_failure] = FAILURE_FLAGS;
-    let has_flag = |binary: &&PathBuf| flags(binary, "run").contains_key(exit_on_failure);
-    for (binary, lock) in [&both.last, &both.this].into_iter().filter(has_flag).zip(["first", "second"]) {
+    for (binary, lock) in [&both.last, &both.this].into_iter().zip(["first", "second"]) {
         let script = format!("until [ -e {} ]; do sleep 0.1; done", files.join(lock).display());
         let options = ReplicaOptions::new(lock, "a", &[server.url()]).binary(binary.clone());
         let options = options.args(["--ttl", "2s", "--node-timeout", "300ms", "--routing-delay", "0s"]);
@@ -222,10 +223,11 @@ fn a_readiness_check_and_an_exit_on_failure_have_the_same_effect() {
 /// Flags of the Lease backend, which `tests/e2e` covers on a real API server.
 const LEASE_FLAGS: [&str; 3] = ["--lease", "--kubeconfig", "--context"];
 
-/// Flags of the proxy.
-const PROXY_FLAGS: [&str; 3] = ["--proxy", "--peer-address", "--proxy-max-connections"];
-/// Flags that later releases added to the proxy, each with a value.
-const LATER_PROXY_FLAGS: [[&str; 2]; 4] = [
+/// The flags that give the proxy its addresses.
+const PROXY_ADDRESS_FLAGS: [&str; 2] = ["--proxy", "--peer-address"];
+/// The other flags of the proxy, each with a value.
+const PROXY_SETTINGS: [[&str; 2]; 5] = [
+    ["--proxy-max-connections", "100"],
     ["--proxy-drain-timeout", "1s"],
     ["--proxy-startup-check", "file:/"],
     ["--routing-delay", "0s"],
@@ -238,21 +240,16 @@ const LATER_PROXY_FLAGS: [[&str; 2]; 4] = [
 fn each_build_reads_a_holder_with_a_peer_address() {
     let both = Binaries::find();
     let servers = Servers::start(3);
-    let [proxy, peer_address, max_connections] = PROXY_FLAGS;
+    let [proxy, peer_address] = PROXY_ADDRESS_FLAGS;
     for (lock, writer, reader) in [("by-last", &both.last, &both.this), ("by-this", &both.this, &both.last)] {
-        if !flags(writer, "run").contains_key(proxy) {
-            continue;
-        }
         let options = |identity: &str, binary: &Path| {
             let options = ReplicaOptions::new(lock, identity, &servers.urls()).binary(binary.to_owned());
             options.args(["--ttl", "2s", "--node-timeout", "300ms"])
         };
         let [front, app, peer] = [Port::claim(), Port::claim(), Port::claim()];
         let ports = format!("http:{}={}", front.address(), app.address());
-        let words = [proxy, &ports, peer_address, &peer.address(), max_connections, "100"];
-        let known = flags(writer, "run");
-        let later = LATER_PROXY_FLAGS.into_iter().filter(|[flag, _]| known.contains_key(*flag)).flatten();
-        let holder = options("holder", writer).args(words).args(later).start();
+        let words = [proxy, &ports, peer_address, &peer.address()];
+        let holder = options("holder", writer).args(words).args(PROXY_SETTINGS.into_iter().flatten()).start();
         let token = holder.wait_elected(1, SOON).number("token").unwrap();
 
         let value = eventually("a node has the lock", SOON, || servers.values(lock).into_iter().flatten().next());
@@ -263,12 +260,9 @@ fn each_build_reads_a_holder_with_a_peer_address() {
         assert_eq!(owner.address(), Some(peer.address().parse().unwrap()));
 
         let standby = options("standby", reader).start();
-        // A release without the proxy takes this value for that of another program, and still waits for it.
-        let knows_format = flags(reader, "run").contains_key(proxy);
         wait_until("the standby sees the holder", SOON, || {
             let report = standby.leader_json();
-            let is_exact = report["holder"] == "holder" && report["holderKind"] == "redleader";
-            if knows_format { is_exact && report["token"] == token } else { report["holderKind"] == "foreign" }
+            report["holder"] == "holder" && report["holderKind"] == "redleader" && report["token"] == token
         });
         holder.term();
         assert_eq!(holder.wait_exit(SOON), 0);
@@ -366,54 +360,74 @@ impl Pair {
     }
 }
 
-/// Extracts the public HTTP routes of a release from its sources. Returns none if the Git history lacks them.
-fn routes(binary: &Path) -> Vec<String> {
-    // scripts/build-binaries names each binary after its release. Any other binary stands for the newest release.
-    let release = binary.file_name().and_then(|name| Released::named(name.to_str()?)).unwrap_or_else(Released::newest);
-    let Some(sources) = release.sources() else { return Vec::new() };
-    let files = ["src/http.rs", "src/http/mod.rs", "src/program/http.rs", "src/program/http/mod.rs"]
-        .map(|file| sources.join(file));
-    let file = files.iter().find(|file| file.exists()).unwrap_or_else(|| panic!("none of {files:?} exists"));
-    let source = std::fs::read_to_string(file).unwrap();
-    let after =
-        source.split(".route(").skip(1).filter_map(|rest| rest.trim_start().strip_prefix('"')?.split('"').next());
-    let routes: Vec<String> = after.map(str::to_owned).collect();
-    assert!(routes.len() >= 9, "{routes:?}");
-    routes
+/// Returns the path of a file or folder in the sources of the last release.
+fn released(path: &str) -> PathBuf {
+    Released::newest().sources().expect("the Git history has the last release").join(path)
 }
 
-/// Returns the text of all manual pages. They put the names of log events in backticks.
+/// Returns the rows of a table in the manual of the last release.
+fn released_table(page: &str, header: &str) -> Vec<Vec<String>> {
+    table(released(page).to_str().unwrap(), header)
+}
+
+const HTTP_API: &str = "docs/reference/http.md";
+
+/// Returns the routes of `--listen` in the last release.
+fn routes() -> Vec<String> {
+    released_table(HTTP_API, "| path | response |").into_iter().map(|row| row[0].clone()).collect()
+}
+
+/// Returns the text of the last release's manual. It puts the names of log events in backticks.
 fn documentation() -> String {
-    let folders = ["docs/concepts", "docs/guides", "docs/reference"].into_iter();
+    let folders = ["docs/concepts", "docs/guides", "docs/reference"].map(released).into_iter();
     let pages = folders.flat_map(|folder| std::fs::read_dir(folder).unwrap()).map(|entry| entry.unwrap().path());
     pages.filter_map(|page| std::fs::read_to_string(page).ok()).collect()
 }
 
-/// Records the type of every field by its path.
-fn types(json: &Json, path: &str, types: &mut Types) {
-    let name = match json {
-        Json::Null => "null",
-        Json::Bool(_) => "boolean",
-        Json::Number(_) => "number",
-        Json::String(_) => "text",
-        Json::Array(_) => "list",
-        Json::Object(_) => "object",
-    };
-    types.entry(path.to_owned()).or_default().insert(name);
-    for (field, value) in json.as_object().into_iter().flatten() {
-        self::types(value, &format!("{path}.{field}"), types);
-    }
-    for value in json.as_array().into_iter().flatten() {
-        self::types(value, &format!("{path}[]"), types);
+/// Covers the metrics that need a feature or a cluster. `tests/docs.rs` compares today's page with the binary.
+#[test]
+#[ignore = "needs an earlier release: make test-all"]
+fn every_released_metric_keeps_its_type_and_labels() {
+    let current = table(METRICS, ALL_METRICS);
+    for row in released_table(METRICS, ALL_METRICS) {
+        let name_type_and_labels = &row[..3];
+        assert!(current.iter().any(|now| now.starts_with(name_type_and_labels)), "{name_type_and_labels:?} is gone");
     }
 }
 
-type Types = BTreeMap<String, BTreeSet<&'static str>>;
+/// Covers the routes of `--control`, and those of `--listen` that need the proxy.
+#[test]
+#[ignore = "needs an earlier release: make test-all"]
+fn every_released_route_of_a_leader_with_the_proxy_responds_the_same() {
+    let both = Binaries::find();
+    let server = Server::start(Flavour::Redis70, ServerOptions::new());
+    let app = Responder::start(|_, stream| Responder::send(stream, 200, 0, ""));
 
-/// Lists the fields that were removed or have a new type.
-fn changed(last: &Types, this: &Types) -> Vec<String> {
-    let is_kept = |(field, types): &(&String, &BTreeSet<_>)| this.get(*field).is_some_and(|now| now.is_subset(types));
-    last.iter().filter(|field| !is_kept(field)).map(|(field, types)| format!("{field}: {types:?}")).collect()
+    let [last, this] = both.each(|side, binary| {
+        let [front, peer, control] = [Port::claim(), Port::claim(), Port::claim()];
+        let ports = format!("http:{}={}", front.address(), app.address);
+        let options = ReplicaOptions::new(side, "a", &[server.url()]).binary(binary.to_owned());
+        let options = options.args(["--ttl", "2s", "--node-timeout", "300ms", "--routing-delay", "0s"]);
+        let options = options.args(["--proxy", &ports, "--peer-address", &peer.address()]);
+        let replica = options.args(["--control", &control.address()]).start();
+        replica.wait_elected(1, SOON);
+
+        let mut read = Responses::default();
+        let mut ask = |address: &str, method: &str, route: &str| {
+            let answer = HttpConnection::connect(address, SOON).unwrap().request(method, route, "").unwrap();
+            assert!(![404, 405].contains(&answer.status), "{side}: {method} {route}: {answer:?}");
+            read.add(route, &answer);
+        };
+        ask(&replica.address(), "GET", "/drained");
+
+        // The actions end the leadership, so they come last.
+        let rows = released_table(HTTP_API, "| path | action |");
+        let (actions, queries): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row[1].starts_with("POST"));
+        queries.iter().for_each(|row| ask(&control.address(), "GET", &row[0]));
+        actions.iter().for_each(|row| ask(&control.address(), "POST", &row[0]));
+        read
+    });
+    assert!(this.is_superset_of(&last), "{last:#?} became {this:#?}");
 }
 
 /// The output of a leader and a standby while one of three nodes is down: the status and content type of each route,
@@ -441,16 +455,19 @@ impl Responses {
                     types(&event.expect("an initial event"), &format!("{route} of a {state}"), &mut read.fields);
                     continue;
                 }
-                let answer = connection.get(route).unwrap();
-                let kind = answer.header("content-type").unwrap_or_default().to_owned();
-                read.answers.insert(format!("{route} of a {state}"), (answer.status, kind));
-                if let Ok(json) = serde_json::from_str(&answer.body) {
-                    types(&json, &format!("{route} of a {state}"), &mut read.fields);
-                }
+                read.add(&format!("{route} of a {state}"), &connection.get(route).unwrap());
             }
             read.metrics(&replica.get("/metrics").unwrap().body);
         }
         read
+    }
+
+    fn add(&mut self, name: &str, answer: &Response) {
+        let kind = answer.header("content-type").unwrap_or_default().to_owned();
+        self.answers.insert(name.to_owned(), (answer.status, kind));
+        if let Ok(json) = serde_json::from_str(&answer.body) {
+            types(&json, name, &mut self.fields);
+        }
     }
 
     /// Returns true if everything in `last` is still present, and prints what is missing.
@@ -468,8 +485,7 @@ impl Responses {
     fn metrics(&mut self, text: &str) {
         let kinds: BTreeMap<&str, &str> =
             text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' ')).collect();
-        // These replicas publish nothing to Kubernetes, but releases up to 0.3.0 exported these series anyway.
-        let lines = text.lines().filter(|line| !line.starts_with('#') && !line.starts_with("redleader_publish_"));
+        let lines = text.lines().filter(|line| !line.starts_with('#'));
         for (name, labels) in lines.map(sample) {
             let family = ["_bucket", "_count", "_sum"].iter().find_map(|part| name.strip_suffix(part));
             let kind = kinds.get(name.as_str()).or_else(|| kinds.get(family?)).expect("a sample has a type");
@@ -536,10 +552,10 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
                 || flag == LIVENESS_CHECK
                 || FAILURE_FLAGS.contains(&flag)
                 || SIDECAR_FLAGS.contains(&flag)
-                || PROXY_FLAGS.contains(&flag)
-                || LATER_PROXY_FLAGS.iter().any(|[name, _]| *name == flag)
+                || PROXY_ADDRESS_FLAGS.contains(&flag)
+                || PROXY_SETTINGS.iter().any(|[name, _]| *name == flag)
                 || LEASE_FLAGS.contains(&flag)
-                || SINCE_0_3_0.iter().any(|words| words.contains(flag))
+                || JOB_FLAGS.iter().any(|words| words.contains(flag))
                 || settings.iter().any(|(name, _)| *name == flag)
         };
         let missing: Vec<&String> =
@@ -567,7 +583,7 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
             replica.wait_for_message("node has no vote", 1, SOON);
         }
     }
-    let routes = routes(&both.last);
+    let routes = routes();
     wait_until("the responses match the last release", SOON, || {
         let [last, this] = [&pairs[0], &pairs[1]].map(|pair| Responses::of(pair, &routes));
         this.is_superset_of(&last)
@@ -575,10 +591,7 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
 
     trigger_events(&both, &mut servers, &pairs);
     let documented = documentation();
-    let [mut last, this] = [&pairs[0], &pairs[1]].map(|pair| pair.events(&documented));
-    // Before 0.4.0, redleader released a killed wrapper's lock while its leadership file was still valid, which
-    // rule 27 forbids. `crash::wrapper` checks this event for a wrapper without that file.
-    last.remove("lock of a dead process");
+    let [last, this] = [&pairs[0], &pairs[1]].map(|pair| pair.events(&documented));
     assert!(last.len() >= 12 && last.contains_key("elected"), "{last:?}");
     // On a busy host, requests, hooks, watchdogs and kills time out on one side or the other.
     let timeouts = [
@@ -596,12 +609,6 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
         let now = this.get(event).unwrap_or_else(|| panic!("{event:?} is not logged any more: {:?}", this.keys()));
         assert!(fields.is_subset(now), "{event:?} had {fields:?} and has {now:?}");
     }
-}
-
-fn status_types(report: &Json) -> Types {
-    let mut fields = Types::new();
-    types(report, "status", &mut fields);
-    fields
 }
 
 /// Each build reads the other's state without warnings: a lock that is held by a killed leader, is released, has lost
@@ -640,7 +647,7 @@ fn each_build_reads_the_redis_state_of_the_other() {
         let holder = if *case == "released" { Json::Null } else { "first".into() };
         wait_until("both binaries report the holder in the same fields", SOON, || {
             let reports = both.each(|_, binary| status(binary, lock));
-            let differences = changed(&status_types(&reports[0]), &status_types(&reports[1]));
+            let differences = changed(&types_of(&reports[0]), &types_of(&reports[1]));
             println!("{lock}: {differences:?} between {} and {}", reports[0], reports[1]);
             reports.iter().all(|json| json["holder"] == holder) && differences.is_empty()
         });

@@ -143,7 +143,7 @@ fn flags_env_vars_and_defaults_match_the_reference() {
 }
 
 /// Detects a breaking change that the reference pages have followed. `compatibility` covers the other properties of
-/// flags and metrics, which all releases share.
+/// flags and metrics.
 #[test]
 #[ignore = "needs an earlier release: make test-all"]
 fn defaults_histograms_and_process_metrics_of_the_last_release_are_kept() {
@@ -152,11 +152,7 @@ fn defaults_histograms_and_process_metrics_of_the_last_release_are_kept() {
         let current = flags(&binary(), &command);
         for (flag, (_, released)) in flags(&last, &command) {
             let (_, default) = &current[&flag];
-            // The help of 0.4.0 shows `off` for optional flags that have no default.
-            let is_kept = *default == released || released == "off" && default.is_empty();
-            // `all` lost the work of an app with several processes. `auto` signals the same ones, but not all at once.
-            let is_corrected = (flag.as_str(), released.as_str(), default.as_str()) == ("--stop-target", "all", "auto");
-            assert!(is_kept || is_corrected, "the default of {command} {flag} was {released:?}, and is {default:?}");
+            assert_eq!(*default, released, "the default of {command} {flag}");
         }
     }
 
@@ -187,8 +183,8 @@ fn start(lock: &str, binary: &Path, servers: &Servers) -> Replica {
     options.args(["--ttl", "1s", "--node-timeout", "200ms", "--app-ready", "file:/"]).start()
 }
 
-const METRICS: &str = "docs/reference/metrics.md";
-const ALL_METRICS: &str = "| name | type | labels | meaning |";
+pub const METRICS: &str = "docs/reference/metrics.md";
+pub const ALL_METRICS: &str = "| name | type | labels | meaning |";
 
 /// Returns true for a metric that needs another feature or backend, or appears only after 30 seconds.
 fn is_optional(name: &str) -> bool {

@@ -1,5 +1,5 @@
-//! Version skew. Compares today's scripts with the requests and stored state of released versions, as recorded in
-//! `tests/fixtures/wire-*.toml`, and runs replicas of two versions on one lock.
+//! Version skew. Compares today's scripts with the requests and stored state in `tests/fixtures/wire.toml`, and runs
+//! replicas of two versions on one lock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -25,11 +25,10 @@ const REPLY_FIELDS: [&str; 10] =
     ["verdict", "quarantined", "owner_token", "left", "token", "over", "ttl", "time_us", "run", "owner"];
 const RUN_ID: &str = "fedcba9876543210fedcba9876543210fedcba98";
 
-/// The wire format of one version.
+/// The released wire format.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Fixture {
-    version: String,
     keys: Vec<String>,
     channel: String,
     nodes: Vec<String>,
@@ -57,18 +56,8 @@ struct Example {
     state: BTreeMap<String, String>,
 }
 
-/// Runs a test with the wire format of each version.
-fn for_each_fixture(test: impl Fn(&Fixture)) {
-    let files = std::fs::read_dir("tests/fixtures").unwrap().map(|entry| entry.unwrap().path());
-    let mut count = 0;
-    for path in files.filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("wire-")) {
-        let fixture: Fixture = toml::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
-        assert!(path.ends_with(format!("wire-{}.toml", fixture.version)), "{}", path.display());
-        println!("wire format of {}", fixture.version);
-        test(&fixture);
-        count += 1;
-    }
-    assert!(count > 0, "no wire fixture was found");
+fn fixture() -> Fixture {
+    toml::from_str(include_str!("../../fixtures/wire.toml")).unwrap()
 }
 
 fn scripts(fixture: &Fixture) -> Scripts {
@@ -134,7 +123,7 @@ impl<'a> ScriptRunner<'a> {
         assert_eq!(reply["verdict"], verdict, "{operation:?}: {reply:?}");
     }
 
-    /// Stores an example state as if the fixture's version had written it.
+    /// Stores an example state, and the lock's key if the example has one.
     fn write(&self, name: &str) -> &'a Example {
         let example = &self.fixture.examples[name];
         self.server.cli(&["FLUSHALL"]);
@@ -189,131 +178,124 @@ fn has_format(value: &Value, form: &str) -> bool {
 /// Also checks that a script declares every key that it accesses.
 #[test]
 fn requests_have_the_released_format() {
-    for_each_fixture(|fixture| {
-        let scripts = scripts(fixture);
-        assert_eq!((scripts.keys(), scripts.channel()), (fixture.keys.to_vec(), fixture.channel.clone()));
-        assert_eq!(scripts.list(), fixture.list);
-        let count = fixture.nodes.len().to_string();
-        let list = fixture.list.as_str();
-        let operations =
-            [acquire("a:1", 7), extend("a:1", 7), release("a:1", 7, Ended::Released), lock_check(), observe()];
-        for operation in operations.iter().chain([&release("a:1", 7, Ended::Aborted)]) {
-            let name = script_of(operation);
-            let packed = scripts.call(operation, RUN_ID).unwrap().whole().get_packed_command();
-            let (command, _) = resp::parse(&packed).unwrap().unwrap();
-            let words: Vec<String> = command.list().iter().map(Value::text).collect();
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            let aborted = matches!(operation, Operation::Release { ended: Ended::Aborted, .. });
-            let argv = fixture.scripts[name].argv.iter().map(|argument| match argument.as_str() {
-                "owner" => "a:1",
-                "ttl" => "500",
-                "token" => "7",
-                "quarantine" => "200",
-                "run_id" => RUN_ID,
-                "n" => count.as_str(),
-                "list" => list,
-                "outcome" if aborted => "aborted",
-                "outcome" => "released",
-                other => panic!("{other} of {name}"),
-            });
-            let keys = fixture.keys.iter().map(String::as_str);
-            let expected: Vec<&str> = ["2"].into_iter().chain(keys).chain(argv).collect();
-            assert_eq!((words[0], &words[2..]), ("EVAL", &expected[..]), "{name}");
-        }
-    });
+    let fixture = &fixture();
+    let scripts = scripts(fixture);
+    assert_eq!((scripts.keys(), scripts.channel()), (fixture.keys.to_vec(), fixture.channel.clone()));
+    assert_eq!(scripts.list(), fixture.list);
+    let count = fixture.nodes.len().to_string();
+    let list = fixture.list.as_str();
+    let operations = [acquire("a:1", 7), extend("a:1", 7), release("a:1", 7, Ended::Released), lock_check(), observe()];
+    for operation in operations.iter().chain([&release("a:1", 7, Ended::Aborted)]) {
+        let name = script_of(operation);
+        let packed = scripts.call(operation, RUN_ID).unwrap().whole().get_packed_command();
+        let (command, _) = resp::parse(&packed).unwrap().unwrap();
+        let words: Vec<String> = command.list().iter().map(Value::text).collect();
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let aborted = matches!(operation, Operation::Release { ended: Ended::Aborted, .. });
+        let argv = fixture.scripts[name].argv.iter().map(|argument| match argument.as_str() {
+            "owner" => "a:1",
+            "ttl" => "500",
+            "token" => "7",
+            "quarantine" => "200",
+            "run_id" => RUN_ID,
+            "n" => count.as_str(),
+            "list" => list,
+            "outcome" if aborted => "aborted",
+            "outcome" => "released",
+            other => panic!("{other} of {name}"),
+        });
+        let keys = fixture.keys.iter().map(String::as_str);
+        let expected: Vec<&str> = ["2"].into_iter().chain(keys).chain(argv).collect();
+        assert_eq!((words[0], &words[2..]), ("EVAL", &expected[..]), "{name}");
+    }
 }
 
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn replies_and_stored_state_have_the_released_format() {
-    for_each_fixture(|fixture| {
-        for flavour in Flavour::ALL {
-            let mut runner = ScriptRunner::start(fixture, flavour);
-            runner.assert_verdict(&observe(), "free");
-            runner.assert_verdict(&acquire("a:1", 7), "quarantined");
-            wait_until("the quarantine ends", BRIEF, || runner.ask(&lock_check())["quarantined"] == "0");
-            runner.assert_verdict(&lock_check(), "free");
-            runner.assert_verdict(&acquire("a:1", 7), "granted");
-            runner.assert_verdict(&acquire("b:1", 8), "held");
-            runner.assert_verdict(&extend("a:1", 7), "extended");
-            let state = runner.state();
-            for (field, form) in &fixture.state {
-                let value = state.get(field).unwrap_or_else(|| panic!("no {field} in {state:?}"));
-                assert!(has_format(value, form), "{field} is {value:?}, and {form} is expected");
-            }
-            assert_eq!(runner.server.cli(&["DBSIZE"]).int(), Some(2), "expected exactly two keys");
-            assert_eq!(runner.server.cli(&["GET", &fixture.keys[0]]).text(), "a:1");
-            let left = runner.server.cli(&["PTTL", &fixture.keys[0]]).int().unwrap();
-            assert!((1..=500).contains(&left) && runner.server.cli(&["PTTL", &fixture.keys[1]]).int() == Some(-1));
-            runner.assert_verdict(&lock_check(), "seen");
-            runner.assert_verdict(&observe(), "seen");
-            runner.assert_verdict(&extend("b:1", 8), "lost-owner");
-            runner.server.cli(&["DEL", &fixture.keys[0]]);
-            runner.assert_verdict(&extend("a:1", 7), "refilled");
-            runner.assert_verdict(&release("a:1", 7, Ended::Released), "deleted");
-            runner.assert_verdict(&release("a:1", 7, Ended::Aborted), "absent");
-            runner.assert_verdict(&extend("a:1", 7), "lost-over");
-            runner.assert_verdict(&acquire("b:1", 7), "outdated");
-            runner.server.cli(&["HSET", &fixture.keys[1], "v", "2"]);
-            for operation in [acquire("a:2", 9), extend("a:2", 9), lock_check(), observe()] {
-                runner.assert_verdict(&operation, "newer");
-            }
-            for (name, script) in &fixture.scripts {
-                assert_eq!(runner.seen[name.as_str()], script.verdicts, "every verdict of {name} is covered");
-            }
+    let fixture = &fixture();
+    for flavour in Flavour::ALL {
+        let mut runner = ScriptRunner::start(fixture, flavour);
+        runner.assert_verdict(&observe(), "free");
+        runner.assert_verdict(&acquire("a:1", 7), "quarantined");
+        wait_until("the quarantine ends", BRIEF, || runner.ask(&lock_check())["quarantined"] == "0");
+        runner.assert_verdict(&lock_check(), "free");
+        runner.assert_verdict(&acquire("a:1", 7), "granted");
+        runner.assert_verdict(&acquire("b:1", 8), "held");
+        runner.assert_verdict(&extend("a:1", 7), "extended");
+        let state = runner.state();
+        for (field, form) in &fixture.state {
+            let value = state.get(field).unwrap_or_else(|| panic!("no {field} in {state:?}"));
+            assert!(has_format(value, form), "{field} is {value:?}, and {form} is expected");
         }
-    });
+        assert_eq!(runner.server.cli(&["DBSIZE"]).int(), Some(2), "expected exactly two keys");
+        assert_eq!(runner.server.cli(&["GET", &fixture.keys[0]]).text(), "a:1");
+        let left = runner.server.cli(&["PTTL", &fixture.keys[0]]).int().unwrap();
+        assert!((1..=500).contains(&left) && runner.server.cli(&["PTTL", &fixture.keys[1]]).int() == Some(-1));
+        runner.assert_verdict(&lock_check(), "seen");
+        runner.assert_verdict(&observe(), "seen");
+        runner.assert_verdict(&extend("b:1", 8), "lost-owner");
+        runner.server.cli(&["DEL", &fixture.keys[0]]);
+        runner.assert_verdict(&extend("a:1", 7), "refilled");
+        runner.assert_verdict(&release("a:1", 7, Ended::Released), "deleted");
+        runner.assert_verdict(&release("a:1", 7, Ended::Aborted), "absent");
+        runner.assert_verdict(&extend("a:1", 7), "lost-over");
+        runner.assert_verdict(&acquire("b:1", 7), "outdated");
+        runner.server.cli(&["HSET", &fixture.keys[1], "v", "2"]);
+        for operation in [acquire("a:2", 9), extend("a:2", 9), lock_check(), observe()] {
+            runner.assert_verdict(&operation, "newer");
+        }
+        for (name, script) in &fixture.scripts {
+            assert_eq!(runner.seen[name.as_str()], script.verdicts, "every verdict of {name} is covered");
+        }
+    }
 }
 
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test-all"]
 fn a_state_that_a_released_version_left_is_understood() {
-    for_each_fixture(|fixture| {
-        for flavour in Flavour::ALL {
-            let mut runner = ScriptRunner::start(fixture, flavour);
-            let example = runner.write("held");
-            let number = |field: &str| example.state[field].parse::<u64>().unwrap();
-            let (token, over, owner) = (number("token"), number("over"), example.state["owner"].as_str());
-            let claim = |owner: &str, token| Claim {
-                owner: Owner::found(owner),
-                ttl: Duration::from_secs(8),
-                token,
-                quarantine: Duration::from_millis(8800),
-            };
-            // Read-only operations also return the full state.
-            for operation in [observe(), lock_check()] {
-                let reply = runner.ask(&operation);
-                let fields = ["verdict", "owner", "owner_token", "token", "over", "ttl", "quarantined"];
-                let (token, over) = (token.to_string(), over.to_string());
-                assert_eq!(
-                    fields.map(|field| reply[field].as_str()),
-                    ["seen", owner, &token, &token, &over, "8000", "0"]
-                );
-                let left: u64 = reply["left"].parse().unwrap();
-                assert!(left > 0 && left <= example.left.unwrap(), "{reply:?}");
-            }
-            // The holder keeps the lock and may extend and release it. Its token is never reused.
-            runner.assert_verdict(&Operation::Acquire(claim("b:1", token + 1)), "held");
-            runner.assert_verdict(&Operation::Extend(claim(owner, token)), "extended");
-            runner.assert_verdict(&release(owner, token, Ended::Released), "deleted");
-            runner.assert_verdict(&Operation::Acquire(claim("b:1", token)), "outdated");
-            runner.assert_verdict(&Operation::Acquire(claim("b:1", token + 1)), "granted");
-            // If the key is missing before its expiry, other replicas wait and the holder refills it.
-            runner.write("evicted");
-            runner.assert_verdict(&Operation::Acquire(claim("b:1", token + 1)), "held");
-            runner.assert_verdict(&Operation::Extend(claim(owner, token)), "refilled");
-            // After a release, a late extend restores nothing, and the next leader needs a larger token.
-            runner.write("released");
-            runner.assert_verdict(&Operation::Extend(claim(owner, token)), "lost-over");
-            runner.assert_verdict(&Operation::Acquire(claim("b:1", token)), "outdated");
-            runner.assert_verdict(&Operation::Acquire(claim("b:1", token + 1)), "granted");
-            // After a server restart, the node has no vote but still reports the token.
-            runner.write("forgotten");
-            let reply = runner.ask(&Operation::Acquire(claim("b:1", token + 1)));
-            assert_eq!((reply["verdict"].as_str(), reply["quarantined"].as_str()), ("quarantined", "1"));
-            assert_eq!(reply["token"], token.to_string());
+    let fixture = &fixture();
+    for flavour in Flavour::ALL {
+        let mut runner = ScriptRunner::start(fixture, flavour);
+        let example = runner.write("held");
+        let number = |field: &str| example.state[field].parse::<u64>().unwrap();
+        let (token, over, owner) = (number("token"), number("over"), example.state["owner"].as_str());
+        let claim = |owner: &str, token| Claim {
+            owner: Owner::found(owner),
+            ttl: Duration::from_secs(8),
+            token,
+            quarantine: Duration::from_millis(8800),
+        };
+        // Read-only operations also return the full state.
+        for operation in [observe(), lock_check()] {
+            let reply = runner.ask(&operation);
+            let fields = ["verdict", "owner", "owner_token", "token", "over", "ttl", "quarantined"];
+            let (token, over) = (token.to_string(), over.to_string());
+            assert_eq!(fields.map(|field| reply[field].as_str()), ["seen", owner, &token, &token, &over, "8000", "0"]);
+            let left: u64 = reply["left"].parse().unwrap();
+            assert!(left > 0 && left <= example.left.unwrap(), "{reply:?}");
         }
-    });
+        // The holder keeps the lock and may extend and release it. Its token is never reused.
+        runner.assert_verdict(&Operation::Acquire(claim("b:1", token + 1)), "held");
+        runner.assert_verdict(&Operation::Extend(claim(owner, token)), "extended");
+        runner.assert_verdict(&release(owner, token, Ended::Released), "deleted");
+        runner.assert_verdict(&Operation::Acquire(claim("b:1", token)), "outdated");
+        runner.assert_verdict(&Operation::Acquire(claim("b:1", token + 1)), "granted");
+        // If the key is missing before its expiry, other replicas wait and the holder refills it.
+        runner.write("evicted");
+        runner.assert_verdict(&Operation::Acquire(claim("b:1", token + 1)), "held");
+        runner.assert_verdict(&Operation::Extend(claim(owner, token)), "refilled");
+        // After a release, a late extend restores nothing, and the next leader needs a larger token.
+        runner.write("released");
+        runner.assert_verdict(&Operation::Extend(claim(owner, token)), "lost-over");
+        runner.assert_verdict(&Operation::Acquire(claim("b:1", token)), "outdated");
+        runner.assert_verdict(&Operation::Acquire(claim("b:1", token + 1)), "granted");
+        // After a server restart, the node has no vote but still reports the token.
+        runner.write("forgotten");
+        let reply = runner.ask(&Operation::Acquire(claim("b:1", token + 1)));
+        assert_eq!((reply["verdict"].as_str(), reply["quarantined"].as_str()), ("quarantined", "1"));
+        assert_eq!(reply["token"], token.to_string());
+    }
 }
 
 /// Returns the last release (`REDLEADER_LAST_BIN`) and a description of both versions.
@@ -374,7 +356,6 @@ fn a_replica_of_the_last_release_and_one_of_this_build_elect_and_exclude_each_ot
     figure("the two versions", &versions);
 }
 
-/// Even a release without handover to a named replica treats the lock as held while it is reserved.
 #[test]
 #[ignore = "needs an earlier release: make test-all"]
 fn a_replica_of_the_last_release_leaves_a_lock_to_the_named_one() {

@@ -236,7 +236,7 @@ fn a_sidecar_container_of_another_name_is_not_taken_for_the_app_on_fake_kubernet
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     kubernetes.add_pod("a");
     kubernetes.edit(&pod_path("a"), |pod| {
-        let sidecar = json!({"name": "elector", "image": "registry.example:5000/redleader:0.4.0"});
+        let sidecar = json!({"name": "elector", "image": "registry.example:5000/redleader:0.16.0"});
         pod["spec"] = json!({"restartPolicy": "Always", "containers": [sidecar, {"name": "app"}]});
         pod["status"]["containerStatuses"] = json!([{"name": "elector", "state": {"running": {}}}]);
     });

@@ -154,23 +154,6 @@ fn a_replica_is_ready_only_after_its_startup_probe_and_the_delay_of_the_kubelet(
 }
 
 #[test]
-#[ignore = "needs redis-server and earlier releases"]
-fn a_standby_of_the_last_release_is_never_ready_before_0_8_0_and_reads_the_new_row() {
-    let nodes = Servers::start(1);
-    let app = App::start(&["/ready"]);
-    let binary = Released::last_before("ready-standby").binary().expect("scripts/build-binaries has built it");
-    let new = app.sidecar(&nodes, "new").args(["--revision=7d9"]).start();
-    new.wait_elected(1, SLOW);
-    let old = ReplicaOptions::new("probed", "old", &nodes.urls()).args(["--ttl=3s"]).binary(binary.clone()).start();
-    old.wait_for_holder(&new, SLOW);
-    wait_until_ready(&nodes, &new);
-
-    assert_eq!(row_by(&test_support::binary(), &nodes, "new")["revision"], "7d9");
-    assert_eq!(row_by(&test_support::binary(), &nodes, "old")["ready"], false);
-    assert_eq!(row_by(&binary, &nodes, "new").get("appFault"), Some(&Value::Null));
-}
-
-#[test]
 #[ignore = "needs redis-server and the newest release"]
 fn a_sidecar_of_the_last_release_takes_the_lock_and_hands_it_back() {
     let nodes = Servers::start(1);
@@ -181,7 +164,15 @@ fn a_sidecar_of_the_last_release_takes_the_lock_and_hands_it_back() {
     let new = sidecar(&own, "new").start();
     new.wait_elected(1, SLOW);
     let binary = Released::newest().binary().expect("scripts/build-binaries has built it");
-    let old = sidecar(&other, "old").binary(binary).start();
+    let old = sidecar(&other, "old").binary(binary.clone()).start();
+
+    // Each version reads the row of the other.
+    for (reader, identity) in [(test_support::binary(), "old"), (binary, "new")] {
+        wait_until("the replica is ready", SLOW, || row_by(&reader, &nodes, identity)["ready"] == true);
+        let row = row_by(&reader, &nodes, identity);
+        assert_eq!(row["revision"], identity);
+        assert_eq!(row.get("appFault"), Some(&Value::Null));
+    }
 
     own.pass(&[]);
     old.wait_elected(1, SLOW);

@@ -3,7 +3,7 @@
 //! One Prometheus scrapes them and evaluates every rule. Another has a [`week`] of data that is backfilled from their
 //! metrics, and runs every query of the dashboards. The panels have to match the tables in prometheus_story/panels.md.
 //!
-//! The dashboards and rules of an earlier release run on the same replicas, and one replica is of an earlier release.
+//! The dashboards and rules of the last release run on the same replicas, and one replica is of that release.
 
 mod changes;
 mod grafana;
@@ -19,7 +19,7 @@ use serde_json::Value as Json;
 use crate::monitoring::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS, expanded, list};
 use grafana::{DAY, HOUR, Range, View, WEEK, last_value, panel, points, reading, shows_state};
 use test_support::{
-    Mode, Prometheus, Proxy, Released, Replica, ReplicaOptions, Servers, binary, eventually, selection, sum, wait_until,
+    Mode, Prometheus, Proxy, Released, Replica, ReplicaOptions, Servers, binary, eventually, sum, wait_until,
 };
 use week::{END, OLD_OUTAGE, Snapshot};
 
@@ -30,13 +30,7 @@ const ONE_LEADER: &str = "backup-daily";
 const TWO_LEADERS: &str = "build(c++)";
 const NO_REPLICAS: &str = r#"bob's "jobs\new" `id`"#;
 
-/// Returns the release that runs alongside this build. SCALE=soak takes the last one that exports no request timeout.
-fn released_replica() -> Released {
-    selection().pick(Released::newest(), Released::newest_without("timeout-metric"))
-}
-
-/// The rules and dashboards of the last release without the timeout metric. Later dashboards have fallback queries for
-/// older replicas, which are empty here.
+/// The rules and dashboards of the last release.
 struct ReleasedFiles {
     rules: String,
     dashboards: [String; 2],
@@ -45,8 +39,7 @@ struct ReleasedFiles {
 impl ReleasedFiles {
     /// Returns `None` if the Git history lacks the release.
     fn read() -> Option<Self> {
-        let release = Released::all().into_iter().rfind(|release| !release.has("timeout-metric")).unwrap();
-        let files = release.sources()?.join("charts/redleader-monitoring/files");
+        let files = Released::newest().sources()?.join("charts/redleader-monitoring/files");
         let read = |name| std::fs::read_to_string(files.join(name)).unwrap();
         Some(Self {
             rules: read("rules.yaml"),
@@ -76,7 +69,7 @@ impl Fixture {
         let replicas = vec![
             options(ONE_LEADER, "app-0", &behind(0)).start(),
             options(ONE_LEADER, "app-1", &behind(0)).args(["--priority", "low"]).start(),
-            options(NO_REPLICAS, "jobs-0", &all).binary(released_replica().binary().unwrap_or_else(binary)).start(),
+            options(NO_REPLICAS, "jobs-0", &all).binary(Released::newest().binary().unwrap_or_else(binary)).start(),
             options(NO_LEADER, "backup-0", &behind(2)).start(),
             // Without a common node, both lead.
             options(TWO_LEADERS, "ci-0", &all[..1]).start(),
@@ -248,15 +241,22 @@ fn add_synthetic_faults(during: &mut Snapshot) {
     metrics.insert(r#"redleader_publish_errors_total{target="label",code="timeout"}"#.to_owned(), 3.0);
 }
 
-/// Checks that every query of the released dashboards returns data from current replicas.
-fn check_released_dashboards(boards: &[Json; 2], prometheus: &Prometheus) {
-    for (board, lock) in boards.iter().zip([Some(ONE_LEADER), None]) {
-        let opened = View { board, lock, range: HOUR, end: END }.open(prometheus);
+/// Checks that every query of the released dashboards returns data from current replicas, unless it is empty in today's
+/// dashboards too. Some queries are for a state that does not occur here, such as a latency above the timeout.
+fn check_released_dashboards(released: &[String; 2], prometheus: &Prometheus) {
+    let empty_queries = |text: &str, lock| {
+        let opened = View { board: &expanded(text), lock, range: HOUR, end: END }.open(prometheus);
+        let mut names = BTreeSet::new();
         for panel in list(&opened["panels"]) {
-            for target in list(&panel["targets"]) {
-                assert!(target["series"][0].is_object(), "released: {} {} is empty", panel["title"], target["refId"]);
-            }
+            let empty = list(&panel["targets"]).filter(|target| !target["series"][0].is_object());
+            names.extend(empty.map(|target| format!("{} {}", panel["title"], target["refId"])));
         }
+        names
+    };
+
+    for (released, (current, lock)) in released.iter().zip([(OVERVIEW, Some(ONE_LEADER)), (FLEET, None)]) {
+        let only_released = &empty_queries(released, lock) - &empty_queries(current, lock);
+        assert!(only_released.is_empty(), "these released queries are empty: {only_released:?}");
     }
 }
 
@@ -273,11 +273,8 @@ fn check_released_replica(board: &Json, prometheus: &Prometheus) {
     }
     for board in [&current, &released] {
         assert!(last_value(panel(board, "Extend latency"), "p99", end).is_some());
+        assert_eq!(last_value(panel(board, "Extend latency history"), "request timeout", end), Some(1.0));
     }
-    let timeout = |board| last_value(panel(board, "Extend latency history"), "request timeout", end);
-    assert_eq!(timeout(&current), Some(1.0));
-    let lacks_timeout = released_replica().binary().is_some() && !released_replica().has("timeout-metric");
-    assert_eq!(timeout(&released), if lacks_timeout { None } else { Some(1.0) });
 }
 
 #[test]
@@ -305,7 +302,7 @@ fn every_dashboard_query_returns_the_documented_data_from_prometheus() {
     }
     check_released_replica(&overview, &prometheus);
     if let Some(released) = &released {
-        check_released_dashboards(&released.dashboards.each_ref().map(|text| expanded(text)), &prometheus);
+        check_released_dashboards(&released.dashboards, &prometheus);
     }
     let page = std::fs::read_to_string("tests/it/monitoring/prometheus_story/panels.md").unwrap();
     tables.retain(|rows| !page.contains(&format!("---|\n{rows}\n")));

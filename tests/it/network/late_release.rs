@@ -53,7 +53,7 @@ fn assert_no_miss(name: &str, program: PathBuf, third_node: Mode) {
     let rounds = scale().pick(10, 200);
     let mut missed = 0;
     for round in 0..rounds {
-        // A target of an earlier release can miss, so the way back does not count.
+        // Only the handovers from `a` are delayed, so the way back does not count.
         members[0].delay_links([0; 3]);
         eventually("the lock returns", SLOW, || {
             if leader != 0 {
@@ -92,5 +92,8 @@ fn a_handover_reaches_its_target() {
 #[ignore = "needs the last release: make test-all"]
 fn a_handover_from_the_last_release_reaches_its_target() {
     let last = Released::newest();
-    assert_no_miss_with_and_without_a_silent_node(last.name, &last.binary().expect("scripts/build-binaries has run"));
+    assert_no_miss_with_and_without_a_silent_node(
+        last.version,
+        &last.binary().expect("scripts/build-binaries has run"),
+    );
 }

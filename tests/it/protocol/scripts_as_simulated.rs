@@ -61,7 +61,7 @@ enum Step {
     Replication(Change),
 }
 
-/// A replication event on the server, or the state that earlier releases left after one.
+/// A replication event on the server, or a stored state that does not record one.
 #[derive(Clone, Copy, Debug)]
 enum Change {
     /// Turns the server into a replica that accepts writes.

@@ -5,7 +5,6 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use test_support::fixed_rate::FixedRate;
-use test_support::markdown::code_block;
 use test_support::python_client::{MEMORY_RECIPE, PERIOD, Tick, Ticks, python, site_with_recipe};
 use test_support::witness::{children, signal};
 use test_support::{
@@ -54,20 +53,20 @@ fn a_coroutine_runs_each_tick_once() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries and the Git history: make test-all"]
-fn a_store_in_memory_doubles_ticks_with_the_check_of_an_earlier_release_alone() {
+#[ignore = "needs Python's libraries: make test-all"]
+fn a_store_in_memory_doubles_ticks_with_a_plain_check_alone() {
     doubles_ticks_without_the_package(Recipe::MemoryStore);
 }
 
 #[test]
-#[ignore = "needs Python's libraries, PostgreSQL and the Git history: make soak"]
-fn a_shared_store_doubles_ticks_with_the_check_of_an_earlier_release_alone() {
+#[ignore = "needs Python's libraries and PostgreSQL: make soak"]
+fn a_shared_store_doubles_ticks_with_a_plain_check_alone() {
     doubles_ticks_without_the_package(Recipe::SharedStore);
 }
 
 #[test]
-#[ignore = "needs Python's libraries and the Git history: make soak"]
-fn a_coroutine_doubles_ticks_with_the_check_of_an_earlier_release_alone() {
+#[ignore = "needs Python's libraries: make soak"]
+fn a_coroutine_doubles_ticks_with_a_plain_check_alone() {
     doubles_ticks_without_the_package(Recipe::Coroutine);
 }
 
@@ -123,20 +122,14 @@ fn runs_each_tick_once(recipe: Recipe, flags: &[&str]) {
     figure(&format!("{recipe:?} {flags:?}, a kill and a handover"), &format!("{ticks}; {calls}"));
 }
 
-/// Shows that the test above can fail, because the README's check of 0.15.0 gives every worker the token.
+/// Shows that the test above can fail, because a plain check of `/leader` gives every worker the token.
 fn doubles_ticks_without_the_package(recipe: Recipe) {
-    let sources = Released::named("0.15.0").and_then(Released::sources).expect("the history has 0.15.0");
-    let readme = code_block(sources.join("README.md"), "Check for leadership", "python");
-    let (check, _) = readme.split_once("\nif token").unwrap();
-    let check = check.replace("\"http://127.0.0.1:9797", "os.environ['REDLEADER_URL'] + \"");
-
     // The working directory comes first in Python's search path.
     let trial = Trial::start(recipe, &[], |site| {
-        site.write("readme_check.py", &format!("import os\n{check}"));
         site.write("redleader_client.py", include_str!("../../programs/web/plain_check.py"));
     });
     wait_until("two ticks are doubled", TIMEOUT, || trial.ticks().doubled() >= 2);
-    figure(&format!("{recipe:?} with the check of 0.15.0"), &trial.ticks().to_string());
+    figure(&format!("{recipe:?} with a plain check"), &trial.ticks().to_string());
 }
 
 /// Two replicas of a site, with their servers.

@@ -14,10 +14,10 @@ use test_support::{
 
 const LOCK: &str = "my-job";
 
-/// The ACL line of 0.2.0. Later releases only added to it.
-const FIRST_ACL: &str = "ACL SETUSER redleader on >S3cr3t resetkeys ~my-job ~{my-job}:redleader resetchannels \
-                         &redleader:my-job -@all +eval +evalsha +info +select +get +set +del +pexpire +pttl +time \
-                         +type +hmget +hset +publish +subscribe +pubsub|numsub";
+/// The ACL permissions that an election needs.
+const ELECTION_ACL: &str = "ACL SETUSER redleader on >S3cr3t resetkeys ~my-job ~{my-job}:redleader resetchannels \
+                            &redleader:my-job -@all +eval +evalsha +info +select +get +set +del +pexpire +pttl +time \
+                            +type +hmget +hset +publish +subscribe +pubsub|numsub";
 
 fn replicas(urls: &[String], args: &[&str]) -> Output {
     let mut command = Command::new(binary());
@@ -187,16 +187,16 @@ fn a_frozen_replica_is_counted_and_no_replica_is_an_empty_list() {
 
 #[test]
 #[ignore = "needs an earlier release: make test-all"]
-fn a_release_without_roll_calls_is_counted_and_does_not_take_the_messages_for_a_release() {
+fn a_standby_of_the_last_release_is_listed_and_does_not_take_the_messages_for_a_release() {
     let servers = Servers::start(3);
     let urls = servers.urls();
     let leader = leader(&urls);
-    let binary = Released::newest_without("roll-call").binary().expect("the release is not built: use make test-all");
+    let binary = Released::newest().binary().expect("the release is not built: use make test-all");
     let old = options("old", &urls).binary(binary).start();
     old.wait_for_holder(&leader, SOON);
     wait_for_subscribers(&servers, 2);
     let found = listing(&urls);
-    assert_eq!((column(&found, "identity"), &found["unanswered"]), (json!(["leader"]), &json!(1)));
+    assert_eq!((column(&found, "identity"), &found["unanswered"]), (json!(["leader", "old"]), &json!(0)));
     assert_eq!(old.metric("acquire_attempts_total", &[]).to_string(), "0");
     assert_eq!(old.logged("holder changed").len(), 1);
     assert_eq!(leader.command(&["resign", "--to", "old", "--timeout", "10s"]).code, 0);
@@ -222,12 +222,12 @@ fn the_electors_of_a_rust_program_are_listed_by_concurrent_commands() {
 
 #[test]
 #[ignore = "needs Redis 6.2 and Valkey: make test-all"]
-fn the_acl_of_earlier_releases_is_enough_and_a_missing_permission_is_named() {
+fn the_acl_of_an_election_is_enough_and_a_missing_permission_is_named() {
     for flavour in Flavour::ALL {
         let servers = Servers::of(flavour, 1);
         let acl = |line: &str| assert_eq!(servers[0].cli(&line.split(' ').collect::<Vec<_>>()).text(), "OK");
         let as_user = |user: &str| vec![servers[0].url().replace("://", &format!("://{user}:S3cr3t@"))];
-        acl(FIRST_ACL);
+        acl(ELECTION_ACL);
         let leader = options("leader", &servers.urls()).args(["--redis-username", "redleader"]);
         let leader = leader.env("REDLEADER_REDIS_PASSWORD", "S3cr3t").start();
         leader.wait_elected(1, SOON);
@@ -237,7 +237,7 @@ fn the_acl_of_earlier_releases_is_enough_and_a_missing_permission_is_named() {
 
         for (revoked, named) in [("-publish", "'publish'"), ("-subscribe", "'subscribe'"), ("resetchannels", "channel")]
         {
-            acl(&format!("{} {revoked}", FIRST_ACL.replacen("redleader", "operator", 1)));
+            acl(&format!("{} {revoked}", ELECTION_ACL.replacen("redleader", "operator", 1)));
             let denied = replicas(&as_user("operator"), &[]);
             let text = denied.stdout.replace("\n  ", " ");
             assert!(denied.code == 1 && text.contains(named), "{}: {denied:?}", flavour.as_str());

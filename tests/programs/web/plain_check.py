@@ -1,15 +1,23 @@
-"""Stands in for redleader_client in the controls, and only repeats the check that the README of 0.15.0 prints."""
+"""Stands in for redleader_client in the controls, and only asks the sidecar whether it leads."""
 
 import asyncio
+import os
 import threading
 import time
 from contextlib import asynccontextmanager
 
-import readme_check
+import requests
+
+sidecar = requests.Session()
+sidecar.trust_env = False  # ignores http_proxy
 
 
 def leader_token(name):
-    return readme_check.leader_token()
+    try:
+        status = sidecar.get(os.environ["REDLEADER_URL"] + "/leader?for=2s", timeout=1).json()
+    except requests.RequestException:
+        return None
+    return status["token"] if status["leading"] and status["validForMs"] >= 2000 else None
 
 
 def start_while_leading(name, task):

@@ -178,10 +178,10 @@ fn mariadb_installs_from_a_migration_and_works_in_a_trigger() {
     assert_eq!(session.ok("SELECT count(*) FROM journal"), "2");
 }
 
-/// Upgrades the released fence, with its privileges, while a leader has a connection open.
-fn upgrades(database: &Database, released: &str, grant: &str) {
+/// Upgrades a stored fence, with its privileges, while a leader has a connection open.
+fn upgrades(database: &Database, stored: &str, grant: &str) {
     let mut admin = database.connect(None);
-    admin.ok(&format!("{released}\n{grant}"));
+    admin.ok(&format!("{stored}\n{grant}"));
     let mut app = database.connect(Some("app"));
     let locks = [("my-job", TOKEN), ("other job", 7)];
     locks.iter().for_each(|(lock, token)| assert_fences(&mut app, lock, *token));
@@ -209,7 +209,7 @@ fn upgrades(database: &Database, released: &str, grant: &str) {
 #[ignore = "needs PostgreSQL: make test-all"]
 fn postgresql_upgrades_and_keeps_its_tokens() {
     let grant = "CREATE USER app; GRANT SELECT, INSERT, UPDATE ON redleader_fence TO app";
-    upgrades(&Database::postgresql(), include_str!("released/postgresql.sql"), grant);
+    upgrades(&Database::postgresql(), include_str!("../../../fixtures/stored/fence-postgresql.sql"), grant);
 }
 
 #[test]
@@ -217,5 +217,5 @@ fn postgresql_upgrades_and_keeps_its_tokens() {
 fn mariadb_upgrades_and_keeps_its_tokens() {
     let grant = "REVOKE ALL ON test.* FROM PUBLIC; DROP USER IF EXISTS ''@localhost;
                  CREATE USER app; GRANT EXECUTE ON PROCEDURE redleader_fence TO app";
-    upgrades(&Database::mariadb(), include_str!("released/mariadb.sql"), grant);
+    upgrades(&Database::mariadb(), include_str!("../../../fixtures/stored/fence-mariadb.sql"), grant);
 }

@@ -61,7 +61,7 @@ fn the_leader_survives_replica_changes_expired_backlogs_and_closed_connections()
 
 #[test]
 #[ignore = "needs Redis 6.2, Valkey and an earlier release: make test-all"]
-fn a_promotion_that_an_earlier_release_did_not_record_deposes_nobody() {
+fn an_unrecorded_promotion_deposes_neither_the_last_release_nor_this_build() {
     let nodes = Flavour::ALL.map(server);
     for node in &nodes {
         let _primary = demote(node);
