@@ -19,7 +19,7 @@ fn the_redis_secret_is_mounted_and_fixes_the_backend_in_the_selector() {
         assert_eq!(pod["affinity"], with_env.pod()["affinity"]);
         assert_eq!(output.added("Role"), &Value::Null);
     }
-    // Without the flag, an install of 0.6.0 keeps its selector.
+    // Without the flag, an existing install keeps its selector.
     assert_eq!(
         with_env.added("Deployment")["spec"]["selector"],
         App::new().inject(&[]).added("Deployment")["spec"]["selector"]

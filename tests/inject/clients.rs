@@ -29,7 +29,6 @@ fn the_header_of_an_ingress_controller_is_kept_if_all_http_ports_are_internal() 
         (App::new().add("v1", "Service", external(8080)), &[], Value::Null),
         (App::new(), &["--env=REDLEADER_PROXY_FORWARDED_FOR=append"], json!("append")),
         (App::new(), &["--port=tcp:8080"], Value::Null),
-        (App::new(), &["--image", "redleader:0.6.0"], Value::Null),
     ] {
         assert_eq!(app.inject(flags).setting("PROXY_FORWARDED_FOR"), &expected, "{flags:?}");
     }
@@ -100,7 +99,6 @@ fn requests_do_not_wait_for_readiness_if_a_service_publishes_unready_pods() {
     let output = unready.inject(&[]);
     assert_eq!(output.check("READINESS_CHECK"), Value::Null);
     output.warns(&["Service wiki has publishNotReadyAddresses"]);
-    assert_eq!(unready.inject(&["--image", "redleader:0.6.0"]).check("PROXY_STARTUP_CHECK"), Value::Null);
 
     // The clients of a headless Service bypass the proxy.
     let usual = json!({"spec": App::new().get("Service", "wiki")["spec"]});

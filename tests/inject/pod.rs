@@ -180,19 +180,14 @@ fn the_drain_is_short_whatever_the_grace_period() {
 }
 
 #[test]
-fn an_older_image_gets_a_warning_and_the_checks_that_it_knows() {
-    let warning = "restarts a failed app in its used container";
-    for image in ["redleader:0.6.0", "registry.example:5000/redleader:v0.6", "redleader:0.6.0@sha256:0123"] {
-        let output = App::new().inject(&["--image", image]);
-        output.says(&format!("warning: the image {image} {warning}"));
-        let startup = json!({"httpGet": {"path": "/ready", "port": 8080}, "initialDelaySeconds": 60});
-        assert_eq!((output.check("PROXY_STARTUP_CHECK"), output.check("READINESS_CHECK")), (startup, Value::Null));
-        assert_eq!(output.setting("ON_EXIT"), "release");
-        assert_eq!(output.setting("PROXY_DRAIN_TIMEOUT"), &Value::Null);
-    }
-    for image in ["redleader:0.7.0", "redleader:0.60.0", "redleader:10.6.0", "redleader@sha256:0123", "redleader"] {
-        let summary = App::new().inject(&["--image", image]).summary;
-        assert!(!summary.contains(warning), "{summary}");
+fn the_tag_of_the_image_changes_nothing_else() {
+    let with_tag = |tag: &str| {
+        let image = format!("redleader:{tag}");
+        let output = App::new().inject(&["--image", &image]);
+        json!([output.objects, output.summary]).to_string().replace(&image, "IMAGE")
+    };
+    for tag in ["0.5.0", "v0.6", "0.6.0@sha256:0123"] {
+        assert_eq!(with_tag(tag), with_tag("latest"));
     }
 }
 

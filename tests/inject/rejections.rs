@@ -166,15 +166,9 @@ fn settings_that_run_would_reject_or_that_break_the_pod() {
     }
     let too_long = App::new().with_pod(json!({"terminationGracePeriodSeconds": 1_000_000}));
     too_long.is_rejected(&[], &["REDLEADER_STOP_TIMEOUT", "the pod's terminationGracePeriodSeconds"]);
-    for flags in [
-        ["--image", "a b"],
-        ["--image", "a:0.5.0"],
-        ["--image", "a:0.5.0@sha256:0123"],
-        ["--kind", "daemonset"],
-        ["--replicas", "-1"],
-        ["--port", "80"],
-        ["--access-mode", "x"],
-    ] {
+    for flags in
+        [["--image", "a b"], ["--kind", "daemonset"], ["--replicas", "-1"], ["--port", "80"], ["--access-mode", "x"]]
+    {
         App::new().is_rejected(&flags, &flags[..1]);
     }
 }

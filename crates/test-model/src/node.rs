@@ -38,7 +38,7 @@ pub struct Lock {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct State {
     pub run: Option<RunId>,
-    /// The last promotion that a script saw, or [`NEVER`]. Earlier releases may have recorded neither.
+    /// The last promotion that a script saw, or [`NEVER`]. Stored state may have neither.
     pub promoted: Option<u32>,
     pub born: Option<u64>,
     pub token: Token,

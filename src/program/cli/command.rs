@@ -45,8 +45,8 @@ pub enum Command {
     Status(Box<StatusArgs>),
     /// List the replicas of a lock, with their role and the reason why any does not campaign.
     ///
-    /// Asks the replicas through the Redis nodes, and stores nothing. Replicas of older versions are only counted. A
-    /// Lease has no such list, so the command prints the equivalent kubectl command instead.
+    /// Asks the replicas through the Redis nodes, and stores nothing. A Lease has no such list, so the command
+    /// prints the equivalent kubectl command instead.
     ///
     /// Exits with 0 if at least one Redis node could be asked, and with 1 otherwise.
     #[command(after_help = exit_codes(), override_usage = usage_with_lock("replicas"))]

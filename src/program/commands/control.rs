@@ -84,7 +84,7 @@ pub(super) async fn report(control: &ControlAddress) -> Option<Report> {
 pub(super) enum Serving {
     Yes,
     No(String),
-    /// The local replica has no proxy, is of an earlier release, or has exited.
+    /// The local replica has no proxy, or has exited.
     Unknown,
 }
 
@@ -100,7 +100,7 @@ pub(super) async fn serving(control: &ControlAddress) -> Serving {
     }
 }
 
-/// Returns the faults that the local replica can find. One of an earlier release, or one that has exited, finds none.
+/// Returns the faults that the local replica can find. One that has exited finds none.
 pub(super) async fn faults(control: &ControlAddress) -> Faults {
     ask_about_apps(control, "/faults").await
 }
@@ -116,7 +116,8 @@ async fn ask_about_apps<T: DeserializeOwned + Default>(control: &ControlAddress,
     body.and_then(parse).inspect_err(warn_if_unexpected).unwrap_or_default()
 }
 
-/// Reports why a question about the apps stays unanswered, unless there is no local replica or it lacks that route.
+/// Reports why a question about the apps stays unanswered, unless there is no local replica, or it has no proxy
+/// and so lacks that route.
 fn warn_if_unexpected(err: &ControlError) {
     if !matches!(err, ControlError::Connect { .. } | ControlError::Refused { status: 404, .. }) {
         log::print(format_args!("warning: the state of the apps is unknown: {err}"));

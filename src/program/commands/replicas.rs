@@ -76,7 +76,7 @@ fn text(lock: &LockName, listing: &Listing, was_asked: bool) -> Lines {
     }
 
     if *unanswered > 0 {
-        let causes = "an older version, a stalled process, or a missing ACL permission +publish";
+        let causes = "a stalled process or a missing ACL permission +publish";
         let silent = count(*unanswered, "other replica");
         wrap(&mut out, "", "  ", &format!("{silent} did not answer, because of {causes}"));
     }

@@ -178,7 +178,7 @@ async fn serve_peer(router: &Router, caller: Rc<Socket>) {
 
     let (port, protocol) = match read_greeting(router, &line) {
         Ok((greeting, Some(port))) => (port, greeting.protocol),
-        Ok((greeting, None)) => return answer_and_close(&caller, answer_to_inquiry(router, &greeting)).await,
+        Ok((_, None)) => return answer_and_close(&caller, answer_to_inquiry(router)).await,
         // The successor may have that port, so the caller should hold its request.
         Err(err) if err.is_unknown_port() && matches!(router.gate.admitting(), Err(GateError::NotLeading)) => {
             return answer_and_close(&caller, Answer::No(rejection(router, &GateError::NotLeading, None))).await;
@@ -229,16 +229,12 @@ fn read_greeting(router: &Router, line: &[u8]) -> Result<(Greeting, Option<Port>
 }
 
 /// Answers a greeting that only asks whether the app serves.
-fn answer_to_inquiry(router: &Router, greeting: &Greeting) -> Answer {
+fn answer_to_inquiry(router: &Router) -> Answer {
     let rejection = match router.gate.serving() {
         Ok(token) => return Answer::Yes(token),
         Err(err) => rejection(router, &err, None),
     };
-    Answer::No(if greeting.reads_fields() {
-        rejection.with_fields(router.context.watch.app_fault())
-    } else {
-        rejection
-    })
+    Answer::No(rejection.with_fields(router.context.watch.app_fault()))
 }
 
 /// Explains why the gate has provided no connection to `app`.

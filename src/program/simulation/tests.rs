@@ -27,7 +27,7 @@ const SAMPLE: u64 = 60;
 const CHECKED: Setup = Setup { check: Check::Dependency, ..Setup::USUAL };
 const CHECKED_ON_LEASE: Setup = Setup { backend: Backend::Lease, ..CHECKED };
 
-/// A history that violated a property in an earlier release.
+/// A history that violates a property if one rule of the handovers is missing.
 struct Regression {
     setup: Setup,
     scenario: Scenario,

@@ -10,9 +10,9 @@ if version ~= '1' and tonumber(version) > 1 then
     .. ' ' .. time_us .. ' ' .. short_run .. ' ' .. (last_owner or ''):sub(1, 512)
 end
 
--- Earlier releases did not always record promotions, and a quarantine for an old promotion would depose their leader.
-local is_held_by_earlier_release = not known_promotion and holder and holder == last_owner
-local is_promotion_known = promoted == (known_promotion or '-') or is_held_by_earlier_release
+-- Stored state may lack `promoted`, and a quarantine for an old promotion would then depose its leader.
+local is_held_without_promotion = not known_promotion and holder and holder == last_owner
+local is_promotion_known = promoted == (known_promotion or '-') or is_held_without_promotion
 
 -- The first script after a start or promotion writes the marker, and the node cannot vote until any grant that it may
 -- have forgotten has expired. A marker in the future means that the clock was stepped back.

@@ -59,7 +59,7 @@ if not numbers:find('^%d+ %d+ %d+ %d+ %d+ %d+$') or version ~= '1'
   or born + grant + token + over + ttl + till >= 9007199254740992 then
   local function is_whole(digits) return digits:find('^%d+$') and tonumber(digits) < 9007199254740992 end
 
-  -- On Redis 7.2.0 to 7.2.4, earlier releases stored times with an exponent. Those values are exact.
+  -- State that was stored on Redis 7.2.0 to 7.2.4 may have times with an exponent. Those values are exact.
   local function healed(field, stored)
     local time = stored:find('^[%d.]+e%+%d+$') and tonumber(stored)
     local digits = time and ('%.0f'):format(time)

@@ -87,7 +87,8 @@ impl Replica {
 }
 
 fn standby(identity: &str, priority: &str, revision: &str) -> ReplicaInfo {
-    ReplicaInfo::parse(&format!("{identity}\tstandby\t{priority}\t\t0.8.0\t1\t\t\t\t\t\t\ttrue\t{revision}")).unwrap()
+    let row = format!("{identity}\tstandby\t{priority}\t\t0.16.0\t1\t\t\t\t\t\t\ttrue\t{revision}\t\t\tfalse\t\t");
+    ReplicaInfo::parse(&row).unwrap()
 }
 
 fn new() -> ReplicaInfo {

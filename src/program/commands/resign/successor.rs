@@ -55,7 +55,7 @@ pub(super) async fn follow(control: &ControlAddress, before: &Report, timeout: O
             if timeout.is_none() {
                 deadline = deadline.min(now + MAX_VACANCY);
             }
-            // Ignore errors: a 0.3.0 replica rejects this request, but checks the lock within half a TTL anyway.
+            // Ignore errors: the replica checks the lock within half a TTL anyway.
             let _ = control::post(control, "/look").await;
         }
     }

@@ -115,7 +115,8 @@ pub(super) fn is_closing<B>(response: &Response<B>) -> bool {
     has_option("close") || response.version() == Version::HTTP_10 && !has_option("keep-alive")
 }
 
-/// Like [`is_closing`], for a response from the leader's proxy. Up to 0.6.0, that adds `close` to every early response.
+/// Like [`is_closing`], for a response from the leader's proxy.
+/// That proxy marks the app's own `close`, to tell it from one that concerns only the connection between the replicas.
 pub(super) fn is_closing_at_leader<B>(response: &Response<B>) -> bool {
     let headers = response.headers();
     has_item(headers, CONNECTION, CLOSED_BY_APP) || headers.contains_key(ERROR) && is_closing(response)

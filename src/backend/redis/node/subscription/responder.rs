@@ -18,8 +18,8 @@ use crate::backoff::sleep;
 use crate::clock::{self, Moment};
 use redleader_core::reply::Kind;
 
-/// The prefixes of a request for the list of replicas, and of its answer. Both start with `here `, because older versions
-/// ignore such a message and take any other for a release.
+/// The prefixes of a request for the list of replicas, and of its answer. Both start with `here `, because a standby
+/// ignores such a message, and takes any other for a release.
 pub(super) const LIST: &str = "here list ";
 pub(super) const LISTED: &str = "here replicas ";
 

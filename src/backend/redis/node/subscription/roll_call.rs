@@ -18,7 +18,7 @@ const LIMIT: Duration = Duration::from_secs(3);
 const MAX_LISTENERS: usize = 100;
 
 /// Returns the identities of all replicas if `wanted` is certainly not among them. Returns `None` if `wanted` responded
-/// or any subscriber did not. Releases up to 0.3.0 never respond.
+/// or any subscriber did not.
 pub(crate) async fn identities_if_absent(
     wanted: &Identity,
     lock: &LockName,
