@@ -17,7 +17,7 @@ use redleader::backend::redis::url::NodeUrl;
 use redleader::backend::redis::url_list;
 use redleader::clock::Moment;
 use redleader::driver::watch::{Publisher, channel};
-use redleader::input::{self, Section};
+use redleader::input;
 use redleader::metrics::Metrics;
 use redleader::program::app_health::Probe;
 use redleader::program::cli::{Cli, Command};
@@ -140,17 +140,18 @@ pub fn line(text: &str) {
 
 /// Decodes a user's text file. It is either read completely, or rejected with an error that quotes none of it.
 pub fn text(bytes: &[u8]) {
-    match input::text(bytes.to_vec()) {
+    match input::text(bytes) {
         Ok(text) => {
             assert!(!text.contains('\0'), "{text:?}");
             // Another encoding of the same text means the same.
             let units: Vec<u16> = std::iter::once(0xfeff).chain(text.encode_utf16()).collect();
             for encode in [u16::to_le_bytes, u16::to_be_bytes] {
-                let bytes = units.iter().flat_map(|unit| encode(*unit)).collect();
-                assert_eq!(input::text(bytes).expect("valid UTF-16"), text);
+                let bytes: Vec<u8> = units.iter().flat_map(|unit| encode(*unit)).collect();
+                assert_eq!(input::text(&bytes).expect("valid UTF-16"), text);
             }
-            let password = input::password(&text);
-            assert!(text.contains(password) && password.len() + 5 >= text.len(), "{text:?} is read as {password:?}");
+            let text = text.trim_start_matches('\u{feff}');
+            let password = input::password(text);
+            assert!(text.contains(password) && password.len() + 2 >= text.len(), "{text:?} is read as {password:?}");
         }
         Err(error) => assert!(!error.to_string().contains(SECRET), "{error}"),
     }
@@ -159,11 +160,8 @@ pub fn text(bytes: &[u8]) {
 /// Parses a PEM file and returns the number of certificates. Each section must be complete, and an error must not quote
 /// the file.
 pub fn pem(text: &str) -> Option<usize> {
-    match input::sections(text) {
-        Ok(sections) => {
-            let der = |(_, section)| if let Section::Certificate(der) = section { Some(der) } else { None };
-            Some(sections.into_iter().filter_map(der).inspect(|der| assert_eq!(der[0], 0x30)).count())
-        }
+    match input::pem::certificates(text.as_bytes()) {
+        Ok(certificates) => Some(certificates.iter().inspect(|der| assert_eq!(der[0], 0x30)).count()),
         Err(error) => {
             let shown = error.to_string();
             assert!(!shown.contains(SECRET) && !shown.contains('\n') && shown.len() < 200, "{shown}");

@@ -34,7 +34,7 @@ pub(super) struct Output {
 impl Format {
     /// Parses a plugin's stdout.
     pub(super) fn parse(&self, stdout: Vec<u8>) -> Result<Output, OutputError> {
-        let text = input::text(stdout).map_err(|_| OutputError::NotText)?;
+        let text = input::text(&stdout).map_err(|_| OutputError::NotText)?;
         match self {
             Self::ExecCredential(version) => exec_credential(&document(&text)?, version),
             Self::Gcp { token_key: None, .. } => {

@@ -42,7 +42,7 @@ fn read() -> Result<String, String> {
     if bytes.len() as u64 > MAX_INPUT_BYTES {
         return Err(format!("the input has more than {} MiB: pass only the app's objects", MAX_INPUT_BYTES >> 20));
     }
-    let text = input::text(bytes).map_err(|err| format!("stdin: {err}"))?;
+    let text = input::text(&bytes).map_err(|err| format!("stdin: {err}"))?;
     // Documents are split at line feeds, which a file from classic Mac OS lacks.
     Ok(if text.contains('\n') { text } else { text.replace('\r', "\n") })
 }
