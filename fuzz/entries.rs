@@ -11,27 +11,27 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use clap::Parser as _;
-use redleader::backend::redis::replica_info::ReplicaInfo;
-use redleader::backend::redis::script;
-use redleader::backend::redis::url::NodeUrl;
-use redleader::backend::redis::url_list;
 use redleader::clock::Moment;
-use redleader::driver::watch::{Publisher, channel};
-use redleader::input;
-use redleader::metrics::Metrics;
-use redleader::program::app_health::Probe;
-use redleader::program::cli::{Cli, Command};
-use redleader::program::commands;
-use redleader::program::config::{
+use redleader::internals::app_health::Probe;
+use redleader::internals::backend::NodeUrl;
+use redleader::internals::backend::script;
+use redleader::internals::backend::url_list;
+use redleader::internals::cli::{Cli, Command};
+use redleader::internals::commands;
+use redleader::internals::config::{
     CompletionsConfig, Config, ConfigError, DemoConfig, DoctorConfig, DrainConfig, FenceConfig, FromArgs, InjectConfig,
     InstallConfig, LabelLeaderConfig, ReleaseLockConfig, ReplicasConfig, ResignConfig, StatusConfig, WaitConfig,
 };
-use redleader::program::http::client::Method;
-use redleader::program::http::{ControlAddress, Endpoints, Reporter, bind_tcp, control, public, serve};
-use redleader::program::inject;
-use redleader::program::kubernetes::Selector;
-use redleader::program::output::lines::{self, Lines, MAX_BYTES};
-use redleader::program::proxy::greeting::{Answer as PeerAnswer, Greeting};
+use redleader::internals::driver::{Publisher, channel};
+use redleader::internals::http::Method;
+use redleader::internals::http::{ControlAddress, Endpoints, Reporter, bind_tcp, control, public, serve};
+use redleader::internals::inject;
+use redleader::internals::input;
+use redleader::internals::kubernetes::Selector;
+use redleader::internals::metrics::Metrics;
+use redleader::internals::output::{self, Lines, MAX_BYTES};
+use redleader::internals::proxy::{Answer as PeerAnswer, Greeting};
+use redleader::internals::replica::ReplicaInfo;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::name::{Identity, Owner, Replica};
 use redleader_core::reply::{Claim, Ended, Operation, Outcome, Verdict};
@@ -98,8 +98,7 @@ pub fn check_outcome(what: &Operation, outcome: &Outcome) {
 /// Parses one URL or a list. Neither a displayed URL nor an error may contain the password.
 pub fn url(text: &str) {
     // A list that is accepted as a value means the same in a file.
-    let in_file: Result<Vec<_>, _> =
-        url_list::of_file(input::user_text::trim(text)).into_iter().map(|(url, _)| url).collect();
+    let in_file: Result<Vec<_>, _> = url_list::of_file(input::trim(text)).into_iter().map(|(url, _)| url).collect();
     if let Ok(in_value) = url_list::of_value(text).into_iter().collect() {
         assert_eq!(in_file, Ok(in_value));
     }
@@ -134,8 +133,8 @@ pub fn line(text: &str) {
     for written in [Lines::from(text), Lines::json(&text)] {
         assert!(written.strip_suffix('\n').is_some_and(|line| !line.contains(is_dangerous)), "{written:?}");
     }
-    let line = lines::line(text, MAX_BYTES);
-    assert!(line.len() <= MAX_BYTES && lines::line(&line, MAX_BYTES) == line, "{line}");
+    let line = output::line(text, MAX_BYTES);
+    assert!(line.len() <= MAX_BYTES && output::line(&line, MAX_BYTES) == line, "{line}");
 }
 
 /// Decodes a user's text file. It is either read completely, or rejected with an error that quotes none of it.
@@ -160,7 +159,7 @@ pub fn text(bytes: &[u8]) {
 /// Parses a PEM file and returns the number of certificates. Each section must be complete, and an error must not quote
 /// the file.
 pub fn pem(text: &str) -> Option<usize> {
-    match input::pem::certificates(text.as_bytes()) {
+    match input::certificates(text.as_bytes()) {
         Ok(certificates) => Some(certificates.iter().inspect(|der| assert_eq!(der[0], 0x30)).count()),
         Err(error) => {
             let shown = error.to_string();
@@ -173,7 +172,8 @@ pub fn pem(text: &str) -> Option<usize> {
 /// Loads a kubeconfig, without running its plugin. The secret is appended as a value, and may be shown only if the
 /// text has it elsewhere.
 pub fn kubeconfig(text: &str) {
-    let messages = redleader::api_server::messages_about_kubeconfig(&format!("{text}\n    token: {SECRET}\n"));
+    let messages =
+        redleader::internals::api_server::messages_about_kubeconfig(&format!("{text}\n    token: {SECRET}\n"));
     let may_continue_a_name = text.contains(SECRET) || text.contains(['|', '>']);
     assert!(may_continue_a_name || !messages.concat().contains(SECRET), "{messages:?}");
 }
@@ -214,7 +214,7 @@ pub fn control_answer(bytes: &[u8]) {
             let _ = server.write_all(bytes).await;
             drop(server);
         };
-        tokio::join!(commands::control::exchange(&at, client, Method::GET, "/leader"), answer).0
+        tokio::join!(commands::exchange(&at, client, Method::GET, "/leader"), answer).0
     });
     let shown = match answer {
         Ok(body) => {
@@ -226,7 +226,7 @@ pub fn control_answer(bytes: &[u8]) {
         }
         Err(error) => error.to_string(),
     };
-    let shown = redleader::program::output::lines::Lines::from(shown);
+    let shown = redleader::internals::output::Lines::from(shown);
     assert!(shown.chars().all(|ch| ch == '\n' || !ch.is_control()), "{shown:?}");
 }
 
@@ -367,7 +367,7 @@ impl HttpServer {
         let (publisher, watch) = channel(Core::new(core_config, Moment::default()));
         let metrics = Metrics::new(&replica, &nodes).expect("a valid registry");
         let reporter = Reporter::new(replica);
-        let (requests, mut received) = redleader::driver::requests::Requests::alone(8);
+        let (requests, mut received) = redleader::internals::driver::Requests::alone(8);
         let endpoints = Endpoints {
             watch,
             metrics,

@@ -1,7 +1,7 @@
 //! The entry point for the proxy's HTTP/2 tracker. `tests/proxy/http2_frames.rs` runs it as a property test.
 
 use redleader::clock::Moment;
-use redleader::program::proxy::http2::{MAX_CALLS, PREFACE, Recognition, Side, Tracker};
+use redleader::internals::proxy::{MAX_CALLS, PREFACE, Recognition, Side, Tracker};
 
 const EMPTY_SETTINGS: &[u8] = &[0, 0, 0, 4, 0, 0, 0, 0, 0];
 const GRACEFUL_GOAWAY: &[u8] = &[0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];

@@ -11,25 +11,24 @@
 
 mod access;
 mod authenticator;
-pub mod client;
+pub(crate) mod client;
 mod cluster;
 mod credential;
 mod error;
-pub mod failure;
+pub(crate) mod failure;
 mod kubeconfig;
-pub mod lease;
-pub mod notation;
-pub mod permission;
+pub(crate) mod lease;
+pub(crate) mod notation;
+pub(crate) mod permission;
 mod plugin;
 mod pool;
 mod token;
-pub mod watching;
+pub(crate) mod watching;
 
-pub use access::Origin;
-pub use client::Api;
-pub use cluster::{Choice, Cluster, ClusterSettings, FirstCredential};
-pub use error::{ConnectError, KubeconfigError};
-pub use failure::Failure;
+pub(crate) use access::Origin;
+pub(crate) use client::Api;
+pub(crate) use cluster::{Choice, Cluster, ClusterSettings, FirstCredential};
+pub(crate) use error::{ConnectError, KubeconfigError};
 pub use kubeconfig::messages_about_kubeconfig;
-pub use lease::LeaseLock;
-pub use plugin::{PluginError, has_plugins, kill_plugins};
+pub(crate) use lease::LeaseLock;
+pub use plugin::{has_plugins, kill_plugins};

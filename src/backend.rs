@@ -3,8 +3,8 @@
 //! `client` multiplexes all locks of a process over these connections. This layer only does IO; the decisions are made
 //! in `redleader_core`.
 
-pub mod cas;
-pub mod client;
-pub mod lock;
-pub mod lock_client;
-pub mod redis;
+pub(crate) mod cas;
+pub(crate) mod client;
+pub(crate) mod lock;
+pub(crate) mod lock_client;
+pub(crate) mod redis;

@@ -3,6 +3,9 @@
 //! `std::time::Instant` and tokio timers stop during a suspend. With them, a resumed replica would still consider
 //! itself the leader long after its lock had expired. The core never reads the clock; it is passed a [`Moment`].
 
+pub(crate) mod alarm;
+pub(crate) mod wall_clock;
+
 use std::future::poll_fn;
 use std::io;
 use std::os::fd::OwnedFd;

@@ -3,17 +3,11 @@
 use std::fmt::Display;
 use std::io::Write as _;
 
-use redleader::api_server::{has_plugins, kill_plugins};
-use redleader::program::cli::{self, Command};
-use redleader::program::commands::{
-    CommandOutput, Stream, completions, demo, die_with_parent, doctor, drain, inject, install, label_leader,
-    release_lock, replicas, resign, status, wait,
-};
-use redleader::program::config::{Checked, Config, FenceConfig, FromArgs};
-use redleader::program::output::exit::ExitCode;
-use redleader::program::output::lines::Lines;
-use redleader::program::output::log;
-use redleader::program::supervisor::watchdog;
+use redleader::internals::api_server::{has_plugins, kill_plugins};
+use redleader::internals::cli::{self, Command};
+use redleader::internals::commands::{self, CommandOutput, Stream, die_with_parent};
+use redleader::internals::config::{Checked, Config, FenceConfig, FromArgs};
+use redleader::internals::output::{ExitCode, Lines, log};
 use tokio::signal::unix::{SignalKind, signal};
 
 fn main() {
@@ -45,20 +39,20 @@ fn dispatch(command: Command) -> u8 {
             Ok(config) => run(config),
             Err(error) => print(&error.lines(), Stream::Stderr, ExitCode::Refused),
         },
-        Command::Status(args) => until_stopped(&*args, status::status),
-        Command::Replicas(args) => until_stopped(&*args, replicas::replicas),
-        Command::Doctor(args) => until_stopped(&*args, doctor::doctor),
-        Command::Wait(args) => until_stopped(&*args, wait::wait),
-        Command::LabelLeader(args) => until_stopped(&args, label_leader::label_leader),
-        Command::Resign(args) => until_stopped(&args, resign::resign),
-        Command::Drain(args) => until_stopped(&args, drain::drain),
-        Command::ReleaseLock(args) => until_stopped(&*args, release_lock::release_lock),
+        Command::Status(args) => until_stopped(&*args, commands::status),
+        Command::Replicas(args) => until_stopped(&*args, commands::replicas),
+        Command::Doctor(args) => until_stopped(&*args, commands::doctor),
+        Command::Wait(args) => until_stopped(&*args, commands::wait),
+        Command::LabelLeader(args) => until_stopped(&args, commands::label_leader),
+        Command::Resign(args) => until_stopped(&args, commands::resign),
+        Command::Drain(args) => until_stopped(&args, commands::drain),
+        Command::ReleaseLock(args) => until_stopped(&*args, commands::release_lock),
         Command::Fence(args) => call(&args, |FenceConfig { sql }| CommandOutput::built_in(sql)),
-        Command::Demo(args) => block_on(&args, demo::demo),
-        Command::Inject(args) => call(&args, inject::inject),
-        Command::Install(args) => call(&args, install::install),
-        Command::Completions(args) => call(&args, completions::completions),
-        Command::Watchdog(args) => match watchdog::supervise(&args) {
+        Command::Demo(args) => block_on(&args, commands::demo),
+        Command::Inject(args) => call(&args, commands::inject),
+        Command::Install(args) => call(&args, commands::install),
+        Command::Completions(args) => call(&args, commands::completions),
+        Command::Watchdog(args) => match commands::supervise(&args) {
             Ok(()) => ExitCode::Success.code(),
             Err(error) => {
                 log::print_supervision_error(args.json, error);
@@ -81,8 +75,7 @@ fn run(config: Config) -> u8 {
     if let Err(error) = log::start(config.log) {
         return fail(error, ExitCode::Failed);
     }
-    redleader::program::commands::run::run(config)
-        .unwrap_or_else(|error| fail(format_args!("redleader: {error}"), error.exit_code()))
+    commands::run(config).unwrap_or_else(|error| fail(format_args!("redleader: {error}"), error.exit_code()))
 }
 
 /// Runs an async command that SIGTERM or SIGINT may terminate at any time.

@@ -30,15 +30,15 @@ mod gauges;
 mod label_values;
 mod lag;
 #[cfg(feature = "program")]
-pub mod proxy;
-pub mod publishing;
+pub(crate) mod proxy;
+pub(crate) mod publishing;
 mod series;
 
-pub use definition::{DEFINITIONS, Definition};
-pub use label_values::HandoverCause;
+pub use definition::DEFINITIONS;
+pub(crate) use label_values::HandoverCause;
 
 /// The media type of `/metrics`.
-pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// The metrics of one replica. It is cheap to clone, and all clones share the same series.
 #[derive(Clone, Debug)]

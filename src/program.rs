@@ -1,16 +1,16 @@
 //! The modules of the `redleader` binary. They use the library, and the library never uses them.
 
-pub mod app_health;
+pub(crate) mod app_health;
 mod auto_handover;
-pub mod cli;
-pub mod commands;
-pub mod config;
-pub mod http;
-pub mod inject;
-pub mod kubernetes;
-pub mod leadership_file;
-pub mod output;
-pub mod proxy;
+pub(crate) mod cli;
+pub(crate) mod commands;
+pub(crate) mod config;
+pub(crate) mod http;
+pub(crate) mod inject;
+pub(crate) mod kubernetes;
+pub(crate) mod leadership_file;
+pub(crate) mod output;
+pub(crate) mod proxy;
+pub(crate) mod supervisor;
 #[cfg(test)]
-mod simulation;
-pub mod supervisor;
+mod tests;

@@ -13,11 +13,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::CommandFactory;
-use redleader::metrics::publishing::{Code, Target};
-use redleader::program::cli::Cli;
-use redleader::program::http::{Report, Reporter};
-use redleader::program::kubernetes::{PodName, Selector, Settings};
-use redleader::program::output::exit::ExitCode;
+use redleader::internals::cli::Cli;
+use redleader::internals::http::{Report, Reporter};
+use redleader::internals::kubernetes::{PodName, Selector, Settings};
+use redleader::internals::metrics::Target;
+use redleader::internals::output::ExitCode;
+use redleader_core::api_code::Code;
 use redleader_core::event::{AcquireOutcome, ExtendOutcome, ReleaseOutcome, StepDown};
 use redleader_core::leadership::{State, Vote};
 use redleader_core::reply::{Kind, Op};

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use redleader::clock;
-use redleader::driver::requests::Requests;
-use redleader::driver::watch::channel;
-use redleader::metrics::Metrics;
-use redleader::program::http::{ControlAddress, Endpoints, Reporter, bind_control, public, serve};
+use redleader::internals::driver::Requests;
+use redleader::internals::driver::channel;
+use redleader::internals::http::{ControlAddress, Endpoints, Reporter, bind_control, public, serve};
+use redleader::internals::metrics::Metrics;
 use redleader_core::leadership::{Belief, Leadership, State, Vote};
 use redleader_core::name::Replica;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -27,13 +27,13 @@ use super::cluster::Cluster;
 use super::error::ConnectError;
 use super::failure::{Detail, Failure, within};
 use super::pool::Pool;
-use crate::api_code::Code;
-use crate::backoff::{sleep, spread};
 use crate::clock::{self, Moment};
+use crate::util::backoff::{sleep, spread};
+use redleader_core::api_code::Code;
 use redleader_core::timing::Short;
 
 /// The timeout of one request, from acquiring a connection to the last byte of the response.
-pub const REQUEST_LIMIT: Duration = Duration::from_secs(5);
+pub(crate) const REQUEST_LIMIT: Duration = Duration::from_secs(5);
 
 /// The upper bound on a `Retry-After` delay.
 const MAX_RETRY_AFTER: Duration = Duration::from_hours(1);

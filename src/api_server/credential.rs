@@ -83,7 +83,7 @@ impl ClientCertificate {
         let certificates = certificates.ok().filter(|certificates| !certificates.is_empty());
         let certificates = certificates.ok_or(ClientCertificateError::NotPem)?;
         let der = PrivateKeyDer::from_pem_slice(&key).map_err(|_| ClientCertificateError::KeyNotPem)?;
-        let signer = crate::crypto::provider().key_provider.load_private_key(der);
+        let signer = crate::util::crypto::provider().key_provider.load_private_key(der);
         let signer = signer.map_err(|_| ClientCertificateError::UnsupportedKey)?;
         match CertifiedKey::new(certificates, signer).keys_match() {
             Ok(()) => Ok(Self { chain, key }),

@@ -47,7 +47,6 @@ impl From<KubeconfigError> for ConnectError {
 
 /// An error from reading a kubeconfig, or from using one of its contexts.
 #[derive(Debug, Error)]
-#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum KubeconfigError {
     #[error(transparent)]
     Open(ReadError),

@@ -9,7 +9,7 @@ use serde_json::Value;
 use thiserror::Error;
 use tokio_rustls::rustls::{self, CertificateError};
 
-use crate::api_code::Code;
+use redleader_core::api_code::Code;
 
 /// A failed request to the API server.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -96,7 +96,7 @@ const fn limitation(problem: &CertificateError) -> &'static str {
 }
 
 /// Runs a request with a timeout.
-pub async fn within<T>(
+pub(crate) async fn within<T>(
     limit: Duration,
     name: &str,
     request: impl Future<Output = Result<T, Failure>>,

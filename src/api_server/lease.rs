@@ -27,11 +27,11 @@ use super::failure::{Detail, Failure};
 use super::notation::{LOCK, TOKEN, is_object_name, timestamp};
 use super::permission::{self, Permission};
 use super::watching::keep_watching;
-use crate::api_code::Code;
 use crate::backend::cas::{Called, CasNode, Change, Job, Store};
 use crate::backend::redis::error::Failure as BackendFailure;
-use crate::backoff::sleep;
-use crate::{clock, wall_clock};
+use crate::clock::{self, wall_clock};
+use crate::util::backoff::sleep;
+use redleader_core::api_code::Code;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::cas::{Call, Entry, Response, Stored};
 use redleader_core::kind::{Cause, Kind};
@@ -40,11 +40,11 @@ use redleader_core::name::Owner;
 use redleader_core::timing::Timing;
 
 /// The minimum TTL. The node timeout is a fifth of the TTL, and an API server needs at least a second.
-pub const MIN_TTL: Duration = Duration::from_secs(5);
+pub(crate) const MIN_TTL: Duration = Duration::from_secs(5);
 /// The minimum extend interval, because each write advances `renewTime` to a later second.
-pub const MIN_EXTEND_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const MIN_EXTEND_INTERVAL: Duration = Duration::from_secs(1);
 /// The default lease duration of client-go. It is the default TTL, and is assumed for a Lease that specifies none.
-pub const DEFAULT_DURATION: Duration = Duration::from_secs(15);
+pub(crate) const DEFAULT_DURATION: Duration = Duration::from_secs(15);
 
 /// The time by which the watch may lag behind a response, and the polling interval beyond that.
 const MAX_WATCH_LAG: Duration = Duration::from_secs(2);

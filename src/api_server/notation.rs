@@ -5,23 +5,23 @@ use std::time::SystemTime;
 use k8s_openapi::jiff::Timestamp;
 
 /// The annotation with a fencing token, on a Lease and on a leader's pod.
-pub const TOKEN: &str = "redleader.dev/token";
+pub(crate) const TOKEN: &str = "redleader.dev/token";
 /// The annotation of a Lease that only mirrors a lock, with the name of that lock.
-pub const LOCK: &str = "redleader.dev/lock";
+pub(crate) const LOCK: &str = "redleader.dev/lock";
 
 /// Converts a reason such as `renew-timeout` to `RenewTimeout`.
-pub fn camel_case(word: &str) -> String {
+pub(crate) fn camel_case(word: &str) -> String {
     let part = |part: &str| part.chars().take(1).map(|c| c.to_ascii_uppercase()).chain(part.chars().skip(1)).collect();
     word.split('-').map(part).collect::<Vec<String>>().concat()
 }
 
 /// Converts a wall-clock time, falling back to the Unix epoch if it is out of range.
-pub fn timestamp(time: SystemTime) -> Timestamp {
+pub(crate) fn timestamp(time: SystemTime) -> Timestamp {
     Timestamp::try_from(time).unwrap_or(Timestamp::UNIX_EPOCH)
 }
 
 /// Returns true if `name` is a valid pod or Lease name: a DNS subdomain, which is also safe in a URL path.
-pub fn is_object_name(name: &str) -> bool {
+pub(crate) fn is_object_name(name: &str) -> bool {
     let is_end = |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     let is_part = |part: &str| {
         let bytes = part.as_bytes();

@@ -69,7 +69,11 @@ impl Permission {
 }
 
 /// Describes the missing `permissions` and the rules that grant them in one line. Returns `None` if none is missing.
-pub async fn missing_rules(api: &Api, namespace: &str, permissions: &[Permission]) -> Result<Option<String>, Failure> {
+pub(crate) async fn missing_rules(
+    api: &Api,
+    namespace: &str,
+    permissions: &[Permission],
+) -> Result<Option<String>, Failure> {
     let mut missing = Vec::new();
     for permission in permissions {
         if !is_granted(api, namespace, permission).await? {
@@ -90,7 +94,7 @@ pub async fn missing_rules(api: &Api, namespace: &str, permissions: &[Permission
 }
 
 /// Returns true if the service account has `permission`. The check itself needs no extra permission.
-pub async fn is_granted(api: &Api, namespace: &str, permission: &Permission) -> Result<bool, Failure> {
+pub(crate) async fn is_granted(api: &Api, namespace: &str, permission: &Permission) -> Result<bool, Failure> {
     let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let review = SelfSubjectAccessReview {
         spec: SelfSubjectAccessReviewSpec {

@@ -17,13 +17,13 @@ use tracing::{debug, info, warn};
 
 pub(super) use self::command::PluginCommand;
 pub use self::command::kill_plugins;
-pub use self::error::PluginError;
+pub(super) use self::error::PluginError;
 use self::output::Output;
 pub(super) use self::output::{Format, is_current_version};
 use self::schedule::Schedule;
 use super::credential::Credential;
-use crate::backoff::sleep;
-use crate::{clock, wall_clock};
+use crate::clock::{self, wall_clock};
+use crate::util::backoff::sleep;
 
 /// The plugins of this process. Clients with the same command share one.
 static PLUGINS: Mutex<Vec<Weak<Plugin>>> = Mutex::new(Vec::new());

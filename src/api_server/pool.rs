@@ -26,7 +26,7 @@ impl Pool {
     pub(super) fn new(mut config: Config, limit: Duration) -> Result<Self, SettingError> {
         // With two crypto providers in the dependency tree, rustls panics on the first connection unless one is
         // installed. An error means that one already is.
-        let _ = crate::crypto::provider().install_default();
+        let _ = crate::util::crypto::provider().install_default();
         // kube would retry a request for minutes, by which time its content may be stale.
         config.default_retry = false;
         config.connect_timeout = Some(limit);

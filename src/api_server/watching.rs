@@ -8,8 +8,8 @@ use tracing::debug;
 
 use super::client::{Api, Objects};
 use super::failure::{Failure, within};
-use crate::api_code::Code;
-use crate::backoff::{Backoff, sleep, spread};
+use crate::util::backoff::{Backoff, sleep, spread};
+use redleader_core::api_code::Code;
 
 /// The nominal duration of a watch. Each new watch starts with the full object, which acts as a periodic resync. A
 /// silently dropped connection is detected by then, or earlier if another request times out or shows a newer state.
@@ -25,7 +25,7 @@ const MAX_PAUSE_WITHOUT_PERMISSIONS: Duration = Duration::from_secs(300);
 
 /// Calls `on_change` with each state of an object, or with `None` when it is deleted. Its second argument is the state
 /// that was directly replaced, if the same watch has shown it. Never returns.
-pub async fn keep_watching(
+pub(crate) async fn keep_watching(
     api: &Api,
     objects: &Objects<'_>,
     name: &str,

@@ -21,10 +21,10 @@ use redleader_core::timing::Timing;
 const MAX_CHANGES: usize = 64;
 
 /// An asynchronous operation of a store.
-pub type Job<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+pub(crate) type Job<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The result of a call: the response and the store's time in microseconds since the Unix epoch.
-pub type Called = Result<(Response, u64), Failure>;
+pub(crate) type Called = Result<(Response, u64), Failure>;
 
 /// An event of a store's watch.
 #[derive(Debug)]

@@ -14,14 +14,14 @@ use tokio::task::JoinSet;
 
 use crate::backend::cas::CasNode;
 use crate::backend::lock::{LockId, Locks};
-pub use crate::backend::redis::node::ClientEvent;
+pub(crate) use crate::backend::redis::node::ClientEvent;
 use crate::backend::redis::node::NodeSettings;
 use crate::backend::redis::node::request::{Listen, Requester};
 #[cfg(feature = "program")]
 use crate::backend::redis::node::subscription::callee::ElectionNodes;
-use crate::backend::redis::replica_info::Describe;
 use crate::backend::redis::script::Scripts;
 use crate::clock::{self, BootTimer, Moment};
+use crate::replica::replica_info::Describe;
 use redis_nodes::RedisNodes;
 use redleader_core::reply::{AttemptId, NodeIndex, NodeRequest, Operation, Plain};
 
@@ -29,7 +29,7 @@ use redleader_core::reply::{AttemptId, NodeIndex, NodeRequest, Operation, Plain}
 const IDLE_CAPACITY: usize = 256;
 
 /// The connections to all nodes. Dropping the client closes them and abandons requests in flight.
-pub struct Client {
+pub(crate) struct Client {
     backend: Backend,
     locks: Locks,
     /// Events that `poll` has not returned yet.
@@ -55,7 +55,7 @@ impl Client {
     ///
     /// # Errors
     /// Fails if the process has no file descriptors left.
-    pub fn new(nodes: Vec<NodeSettings>) -> io::Result<Self> {
+    pub(crate) fn new(nodes: Vec<NodeSettings>) -> io::Result<Self> {
         Ok(Self {
             backend: Backend::Redis(RedisNodes::new(nodes)),
             locks: Locks::default(),
@@ -68,14 +68,14 @@ impl Client {
     }
 
     /// Switches a client that has no Redis nodes to a CAS backend. Must be called before [`Client::join`].
-    pub fn attach(&mut self, cas: CasNode) {
+    pub(crate) fn attach(&mut self, cas: CasNode) {
         self.backend = Backend::Cas(Box::new(cas));
     }
 
     /// Adds a lock, with the timeouts in `nodes`. Must be called inside the runtime of the polling task.
     ///
     /// If `wants_wakeups` is set, the client subscribes to the lock's releases, and answers roll calls for `replica`.
-    pub fn join(
+    pub(crate) fn join(
         &mut self,
         scripts: Scripts,
         nodes: &[NodeSettings],
@@ -104,7 +104,7 @@ impl Client {
     }
 
     /// Removes a lock. Replies to its requests in flight may still arrive.
-    pub fn leave(&mut self, id: LockId) {
+    pub(crate) fn leave(&mut self, id: LockId) {
         self.set_live(id, None);
 
         let Some(scripts) = self.locks.remove(id) else { return };
@@ -139,7 +139,7 @@ impl Client {
 
     /// Sets the current attempt or leadership of a lock. Queued acquires and extends of other attempts are answered as
     /// unsent. Call this before the first request of an attempt, and before its release.
-    pub fn set_live(&mut self, lock: LockId, attempt: Option<AttemptId>) {
+    pub(crate) fn set_live(&mut self, lock: LockId, attempt: Option<AttemptId>) {
         // The slot of a lock that has left may belong to another lock by now.
         if self.locks.get(lock).is_none() {
             return;
@@ -151,7 +151,7 @@ impl Client {
     }
 
     /// Queues a request to one node. Exactly one reply arrives, by `deadline` at the latest.
-    pub fn ask(&mut self, lock: LockId, node: NodeIndex, ask: NodeRequest, deadline: Moment) {
+    pub(crate) fn ask(&mut self, lock: LockId, node: NodeIndex, ask: NodeRequest, deadline: Moment) {
         match &mut self.backend {
             Backend::Redis(redis) => {
                 let Some(scripts) = self.locks.get(lock) else { return };
@@ -208,7 +208,7 @@ impl Client {
     ///
     /// # Errors
     /// Fails if the timer fails, which a valid timer never does.
-    pub fn poll(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<ClientEvent>> {
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<ClientEvent>> {
         if self.events.is_empty() {
             self.poll_nodes(cx)?;
         }

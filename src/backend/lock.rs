@@ -7,7 +7,7 @@ use redleader_core::link::LockIndex;
 
 /// The id of a lock within a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LockId {
+pub(crate) struct LockId {
     pub(crate) at: LockIndex,
     /// Generation of the slot. Replies to an earlier lock in the same slot may still arrive.
     generation: u64,

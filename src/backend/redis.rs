@@ -3,12 +3,11 @@
 //! `url` parses addresses, `script` builds the Lua calls and parses their replies, and `node` manages the sockets of
 //! one node. `redleader_core` decides what the replies mean for an election.
 
-pub mod error;
-pub mod list;
-pub mod node;
+pub(crate) mod error;
+pub(crate) mod list;
+pub(crate) mod node;
 pub(super) mod plain;
-pub mod replica_info;
-pub mod script;
-pub mod url;
-pub mod url_list;
+pub(crate) mod script;
+pub(crate) mod url;
+pub(crate) mod url_list;
 pub(super) mod wakes;

@@ -1,9 +1,9 @@
 //! Describes an election's replica for `redleader replicas` and `resign --to`.
 
 use super::watch::Watch;
-use crate::app_fault::AppFault;
-use crate::backend::redis::replica_info::{Describe, Reachability, ReplicaInfo, priority_name};
 use crate::clock::{Moment, millis};
+use crate::replica::app_fault::AppFault;
+use crate::replica::replica_info::{Describe, Reachability, ReplicaInfo, priority_name};
 use redleader_core::leadership::{Leadership, NoLeader, StandBack, State};
 use redleader_core::name::Identity;
 

@@ -29,4 +29,4 @@ impl Observer for () {
 
 /// A function that describes a failure in the log. The binary uses [`Kind::advice`], which names its flags, and the
 /// library uses [`Kind::cause`].
-pub type Explain = fn(Kind) -> &'static str;
+pub(crate) type Explain = fn(Kind) -> &'static str;

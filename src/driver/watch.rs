@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
-use crate::app_fault::AppFault;
-use crate::backend::redis::replica_info::Reachability;
 use crate::clock::{self, BootTimer, Moment};
 use crate::driver::error::ElectionError;
 use crate::driver::history::{History, Past};
 use crate::driver::promise::{Promise, Source};
 use crate::driver::unready::Unready;
+use crate::replica::app_fault::AppFault;
+use crate::replica::replica_info::Reachability;
 use redleader_core::Core;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::event::Event;

@@ -56,7 +56,7 @@ pub enum ElectorError {
     Ended,
 }
 
-crate::error_format::debug_as_display!(ElectorError);
+crate::util::error_format::debug_as_display!(ElectorError);
 
 impl From<NodesError> for ElectorError {
     fn from(error: NodesError) -> Self {

@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::alarm::Alarm;
+use crate::clock::alarm::Alarm;
 use crate::driver::handle::Wake;
 use crate::driver::watch::Watch;
 use crate::driver::work::Work;

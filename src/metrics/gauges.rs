@@ -4,7 +4,7 @@ use prometheus::{GaugeVec, Registry};
 
 use super::definition::{self, Definition, gauge};
 use crate::clock::Moment;
-use crate::wall_clock;
+use crate::clock::wall_clock;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::leadership::{Leadership, NodeView, State};
 

@@ -2,7 +2,7 @@
 
 use redleader_core::labels;
 
-pub use crate::api_code::Code;
+pub(crate) use redleader_core::api_code::Code;
 
 labels! {
     /// An object or field that is published in Kubernetes.

@@ -2,7 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::counts::{COMMAND_DURATIONS, EXTEND_DURATIONS};
 use super::*;
-use crate::wall_clock;
+use crate::clock::wall_clock;
 use redleader_core::event::{AcquireOutcome, ExtendOutcome, ReleaseOutcome, StepDown};
 use redleader_core::leadership::{Belief, Holder, NodeView, State, Vote};
 use redleader_core::name::Replica;

@@ -35,17 +35,18 @@ use tokio::time::{MissedTickBehavior, interval};
 use tracing::debug;
 
 use cause::CheckFault;
-pub use cause::{AFTER_EXIT, AFTER_RESTART};
-pub use check::{Check, CheckError};
+pub(crate) use cause::{AFTER_EXIT, AFTER_RESTART};
+pub(crate) use check::{Check, CheckError};
 use checker::Checker;
-pub use failure::Failure;
+pub(crate) use failure::Failure;
 use machine::Observation;
-pub use monitor::{AppMonitor, FailedApp};
-pub use probe::{ParsedProbe, Probe, ProbeError};
-pub use settings::{AppReady, CHECK_OF_COMMAND, ContainerProbes, WatchedApp};
+pub(crate) use monitor::AppMonitor;
+pub use probe::Probe;
+pub(crate) use probe::{ParsedProbe, ProbeError};
+pub(crate) use settings::{AppReady, CHECK_OF_COMMAND, ContainerProbes, WatchedApp};
 
 /// Starts all checks that are configured. Must be called inside a tokio runtime.
-pub fn start(monitor: &Arc<AppMonitor>, app: &WatchedApp, ready: Option<&AppReady>) {
+pub(crate) fn start(monitor: &Arc<AppMonitor>, app: &WatchedApp, ready: Option<&AppReady>) {
     if let Some(ready) = ready.cloned() {
         let monitor = Arc::clone(monitor);
         tokio::spawn(async move { tokio::join!(keep_checking(&ready, &monitor), detect::watch(&ready, &monitor)) });

@@ -13,13 +13,13 @@ use tracing::{debug, info, warn};
 
 use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::backend::redis::node::subscription::listing::{self, Listing};
-use crate::backoff::sleep;
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::metrics::Metrics;
 use crate::program::app_health::AppMonitor;
 use crate::program::kubernetes::ServiceView;
-use crate::random;
+use crate::util::backoff::sleep;
+use crate::util::random;
 use machine::{Handover, HandoverEvent, HandoverMachine, Holder, Report, Situation};
 use redleader_core::name::Replica;
 use redleader_core::request::Request;

@@ -17,20 +17,21 @@ mod parse;
 mod pod_settings;
 mod suggestions;
 
-pub use self::command::{
-    Cli, Command, CompletionsArgs, DIE_WITH_PARENT, DemoArgs, DieWithParentArgs, DoctorArgs, DrainArgs, FenceArgs,
-    InstallArgs, LabelLeaderArgs, RELEASE_LOCK, ReleaseLockArgs, ReplicasArgs, ResignArgs, RunArgs, StatusArgs,
-    WATCHDOG, WaitArgs, WatchdogArgs,
+pub use self::command::{Cli, Command};
+pub(crate) use self::command::{
+    CompletionsArgs, DIE_WITH_PARENT, DemoArgs, DieWithParentArgs, DoctorArgs, DrainArgs, FenceArgs, InstallArgs,
+    LabelLeaderArgs, RELEASE_LOCK, ReleaseLockArgs, ReplicasArgs, ResignArgs, RunArgs, StatusArgs, WATCHDOG, WaitArgs,
+    WatchdogArgs,
 };
-pub use self::environment::Environment;
-pub use self::error::Stop;
-pub use self::flags::{
+pub(crate) use self::environment::Environment;
+pub(crate) use self::flags::{
     ApiArgs, AppArgs, EndpointArgs, IdentityArgs, KubernetesArgs, LogArgs, OWN_CONTROL_VARIABLE, OutputArgs, PodArgs,
     PriorityArgs, ProxyArgs, RedisArgs, TargetArgs, TimingArgs, WorkArgs,
 };
-pub use self::inject::InjectArgs;
+pub(crate) use self::inject::InjectArgs;
+pub use self::parse::parse;
 #[cfg(test)]
 pub(crate) use self::parse::parse_from;
-pub use self::parse::{parse, same_command};
-pub use self::pod_settings::{with_variable_names, wrapper_args};
-pub use self::suggestions::unknown_settings;
+pub(crate) use self::parse::same_command;
+pub(crate) use self::pod_settings::{with_variable_names, wrapper_args};
+pub(crate) use self::suggestions::unknown_settings;

@@ -4,27 +4,27 @@
 //! before it exits.
 
 mod app_faults;
-pub mod completions;
+pub(crate) mod completions;
 mod connect;
-pub mod control;
-pub mod demo;
-pub mod die_with_parent;
-pub mod doctor;
-pub mod drain;
-pub mod inject;
-pub mod install;
-pub mod label_leader;
+pub(crate) mod control;
+pub(crate) mod demo;
+pub(crate) mod die_with_parent;
+pub(crate) mod doctor;
+pub(crate) mod drain;
+pub(crate) mod inject;
+pub(crate) mod install;
+pub(crate) mod label_leader;
 mod layout;
-pub mod observe;
+pub(crate) mod observe;
 mod output;
 mod plugin;
-pub mod query;
+pub(crate) mod query;
 mod rbac;
-pub mod release_lock;
-pub mod replicas;
-pub mod resign;
-pub mod run;
-pub mod status;
-pub mod wait;
+pub(crate) mod release_lock;
+pub(crate) mod replicas;
+pub(crate) mod resign;
+pub(crate) mod run;
+pub(crate) mod status;
+pub(crate) mod wait;
 
 pub use output::{CommandOutput, Stream};

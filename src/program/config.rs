@@ -29,11 +29,11 @@ pub use self::commands::{
     ReplicasConfig, ResignConfig, StatusConfig, WaitConfig,
 };
 pub(crate) use self::endpoints::default_control;
-pub use self::error::ValueError;
-pub use self::error_list::{Checked, ConfigError, ConfigErrorEntry, ConfigErrors, FromArgs};
-pub use self::inject::{InjectConfig, WorkloadKind};
-pub use self::kubernetes::Pod;
+pub(crate) use self::error_list::ConfigErrorEntry;
+pub use self::error_list::{Checked, ConfigError, FromArgs};
+pub use self::inject::InjectConfig;
+pub(crate) use self::inject::WorkloadKind;
 pub use self::run::{Config, ReleaseLockConfig};
 pub(crate) use self::shutdown::ShutdownTimes;
-pub use self::target::Target;
-pub use self::value::{Listen, Output, WaitFor};
+pub(crate) use self::target::Target;
+pub(crate) use self::value::{Listen, Output, WaitFor};

@@ -36,7 +36,7 @@ mod own_pod;
 pub(crate) mod pod;
 mod predecessor;
 mod publisher;
-pub mod rbac;
+pub(crate) mod rbac;
 mod routing;
 mod selector;
 mod service;
@@ -47,16 +47,16 @@ pub(crate) mod stale_ready;
 mod watched_pod;
 mod workload;
 
-pub use containers::AppContainer;
-pub use first_label::FirstLabel;
+pub(crate) use containers::AppContainer;
+pub(crate) use first_label::FirstLabel;
 pub(crate) use membership::{Exclusion, Membership, Publication};
-pub use own_pod::OwnPod;
-pub use routing::Routing;
+pub(crate) use own_pod::OwnPod;
+pub(crate) use routing::Routing;
 pub use selector::Selector;
 pub(crate) use service::ServiceView;
 pub use settings::{PodName, Settings};
+pub(crate) use workload::Workload;
 pub(crate) use workload::{NotRolledOut, Obstacle};
-pub use workload::{Workload, WorkloadKind};
 
 use condition::Condition;
 use deletion_cost::DeletionCost;
@@ -72,7 +72,7 @@ use watched_pod::WatchedPod;
 
 /// The running publishers.
 #[derive(Debug)]
-pub struct Publishing {
+pub(crate) struct Publishing {
     /// Tasks that finish once the election has ended and the final state is published.
     publishers: JoinSet<()>,
     /// Background tasks that run until shutdown.
@@ -83,14 +83,14 @@ pub struct Publishing {
 
 /// The timeout for publishing the final state after the lock is released. It delays only this process's exit, not the
 /// successor.
-pub const FINAL_PUBLISH_LIMIT: Duration = Duration::from_secs(2);
+pub(crate) const FINAL_PUBLISH_LIMIT: Duration = Duration::from_secs(2);
 
 impl Publishing {
     /// Starts publishing the leadership from `watch`. Must be called inside a tokio runtime other than the election's.
     ///
     /// # Errors
     /// Fails if this process is not running in a pod, or cannot read its service account files.
-    pub fn start(
+    pub(crate) fn start(
         settings: &Settings,
         replica: &Replica,
         ttl: Duration,
@@ -166,13 +166,13 @@ impl Publishing {
 
     /// Returns the state for `/routez`, or `None` if no label is published.
     #[must_use]
-    pub fn routing(&self) -> Option<Routing> {
+    pub(crate) fn routing(&self) -> Option<Routing> {
         self.own_pod.routing.clone()
     }
 
     /// Returns a view of the replica's pod, for app detection.
     #[must_use]
-    pub fn own_pod(&self) -> OwnPod {
+    pub(crate) fn own_pod(&self) -> OwnPod {
         self.own_pod.clone()
     }
 
@@ -183,7 +183,7 @@ impl Publishing {
 
     /// Waits up to [`FINAL_PUBLISH_LIMIT`] for the final state to be published. Call this after the election has ended
     /// and released the lock, so that the wait does not delay a successor.
-    pub async fn finish(mut self) {
+    pub(crate) async fn finish(mut self) {
         let all = async { while self.publishers.join_next().await.is_some() {} };
         if tokio::time::timeout(FINAL_PUBLISH_LIMIT, all).await.is_err() {
             warn!(

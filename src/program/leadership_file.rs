@@ -34,11 +34,11 @@ const MODE: u32 = 0o644;
 const RETRY: Duration = Duration::from_secs(1);
 
 /// The timeout for removing the file at shutdown. A hung file system must not block the exit.
-pub const REMOVAL_LIMIT: Duration = Duration::from_secs(1);
+pub(crate) const REMOVAL_LIMIT: Duration = Duration::from_secs(1);
 
 /// A handle to the task that keeps the file up to date.
 #[derive(Debug)]
-pub struct LeadershipFile {
+pub(crate) struct LeadershipFile {
     stop: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
@@ -47,14 +47,14 @@ impl LeadershipFile {
     /// Writes the file at `path` after the first lock check, and again on every change and extend. Must be called
     /// inside a tokio runtime.
     #[must_use]
-    pub fn start(path: PathBuf, watch: Watch, reporter: Reporter, metrics: Metrics) -> Self {
+    pub(crate) fn start(path: PathBuf, watch: Watch, reporter: Reporter, metrics: Metrics) -> Self {
         let (stop, stopped) = oneshot::channel();
         let task = tokio::spawn(keep_written(Writer { path, watch, reporter, metrics, has_failed: false }, stopped));
         Self { stop, task }
     }
 
     /// Removes the file, so that a reader sees that this replica does not lead.
-    pub async fn finish(self) {
+    pub(crate) async fn finish(self) {
         // An error means that the task has already ended together with the election.
         let _ = self.stop.send(());
         let _ = timeout(REMOVAL_LIMIT, self.task).await;

@@ -1,5 +1,5 @@
 //! The binary's output: the log, escaped lines of text, and exit codes.
 
-pub mod exit;
-pub mod lines;
-pub mod log;
+pub(crate) mod exit;
+pub(crate) mod lines;
+pub(crate) mod log;

@@ -16,10 +16,10 @@ mod connect_limit;
 mod delivery;
 mod failure;
 mod gate;
-pub mod greeting;
+pub(crate) mod greeting;
 mod group;
 mod http;
-pub mod http2;
+pub(crate) mod http2;
 mod log;
 mod lost_streams;
 mod queue;
@@ -47,18 +47,18 @@ use crate::driver::requests::Requests;
 use redleader_core::event::StepDown;
 use redleader_core::request::Request;
 
-pub use admission::WORK_LIMIT;
-pub use router::Context;
-pub use server::{Listener, Purpose};
-pub use settings::{ForwardedFor, HoldLimits, Port, Protocol, Settings};
-pub use status::Status;
-pub use switch::{AppState, AppWork, GateSwitch, Startup};
+pub(crate) use admission::WORK_LIMIT;
+pub(crate) use router::Context;
+pub(crate) use server::{Listener, Purpose};
+pub(crate) use settings::{ForwardedFor, HoldLimits, Port, Protocol, Settings};
+pub(crate) use status::Status;
+pub(crate) use switch::{AppState, AppWork, GateSwitch, Startup};
 
 use router::Router;
 
 /// The handle of a running proxy.
 #[derive(Clone, Debug)]
-pub struct Proxy {
+pub(crate) struct Proxy {
     status: Status,
     requests: Requests,
     shutdown: Arc<Shutdown>,
@@ -76,7 +76,12 @@ impl Proxy {
     ///
     /// # Errors
     /// Fails if the thread, a timer or a socket cannot be set up.
-    pub fn start(context: Context, status: Status, listeners: Vec<Listener>, is_wrapped: bool) -> io::Result<Self> {
+    pub(crate) fn start(
+        context: Context,
+        status: Status,
+        listeners: Vec<Listener>,
+        is_wrapped: bool,
+    ) -> io::Result<Self> {
         let proxy = Self { status, requests: context.requests.clone(), shutdown: Arc::default() };
         let handle = proxy.clone();
         let (report, started) = mpsc::sync_channel(1);
@@ -126,13 +131,13 @@ impl Proxy {
 
     /// Returns the gate's switch, for the wrapper and the app's monitor.
     #[must_use]
-    pub fn gate(&self) -> Arc<GateSwitch> {
+    pub(crate) fn gate(&self) -> Arc<GateSwitch> {
         Arc::clone(&self.status.gate)
     }
 
     /// Hands over, stops accepting, and waits for the open connections. The election must keep running meanwhile,
     /// because held requests need to find the next leader.
-    pub async fn stop(&self) {
+    pub(crate) async fn stop(&self) {
         let resign = Request::Resign { reason: StepDown::Shutdown, cooldown: Duration::ZERO };
         for request in [Request::Drain, resign] {
             // An error means that the election has ended, which the caller reports.

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::alarm::Alarm;
+use crate::clock::alarm::Alarm;
 use crate::clock::{self, Moment};
 use redleader_core::reply::{NodeIndex, Step};
 

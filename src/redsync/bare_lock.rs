@@ -11,7 +11,7 @@ use super::connections::{Connections, RoundRequest};
 use super::error::MutexError;
 use super::options::Options;
 use crate::clock::{self, Moment};
-use crate::random;
+use crate::util::random;
 use redleader_core::reply::{NodeIndex, Step};
 
 /// A named lock that is not extended automatically. It is not reentrant. Dropping it does not unlock it; use

@@ -33,7 +33,7 @@ pub enum SetupError {
     System(#[from] io::Error),
 }
 
-crate::error_format::debug_as_display!(SetupError);
+crate::util::error_format::debug_as_display!(SetupError);
 
 impl From<NodesError> for SetupError {
     fn from(error: NodesError) -> Self {
@@ -148,7 +148,7 @@ pub enum MutexError {
     },
 }
 
-crate::error_format::debug_as_display!(MutexError);
+crate::util::error_format::debug_as_display!(MutexError);
 
 impl MutexError {
     /// Returns the lock's name.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 
-use crate::alarm::Alarm;
+use crate::clock::alarm::Alarm;
 use crate::clock::{self, Moment};
 
 use super::attempt::Lock;

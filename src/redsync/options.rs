@@ -8,7 +8,7 @@ use std::time::Duration;
 use base64::Engine as _;
 
 use crate::clock::millis;
-use crate::random;
+use crate::util::random;
 
 /// The options of a [`Mutex`](crate::redsync::Mutex) or a [`LockHolder`](crate::redsync::LockHolder).
 ///

@@ -169,7 +169,7 @@ fn the_selector_follows_labels_that_change_after_the_rendering() {
 pub(crate) fn object(output: &str, template: &str) -> Value {
     let manifest = output.split("\nNOTES:").next().unwrap();
     let document = manifest.split("\n---\n").find(|document| document.contains(template)).unwrap();
-    redleader::program::inject::objects(document).unwrap().remove(0)
+    redleader::internals::inject::objects(document).unwrap().remove(0)
 }
 
 /// Returns the selector after the kubelet has expanded its references to the pod's labels.

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use clap::{Arg, Command, CommandFactory};
 use redleader::clock::Moment;
-use redleader::metrics::publishing::Target;
-use redleader::metrics::{DEFINITIONS, Metrics};
-use redleader::program::cli::Cli;
+use redleader::internals::cli::Cli;
+use redleader::internals::metrics::Target;
+use redleader::internals::metrics::{DEFINITIONS, Metrics};
 use redleader_core::event::StepDown;
 use redleader_core::leadership::{Belief, Holder, Leadership, NodeView, State, Vote};
 use redleader_core::name::{Owner, Replica};

@@ -403,7 +403,7 @@ fn acceptor(certificate: &Path, key: &Path) -> TlsAcceptor {
     let chain = chain.map(|certificate| certificate.expect("a certificate")).collect();
     let key = PrivateKeyDer::from_pem_file(key).expect("the API server's key");
 
-    let config = ServerConfig::builder_with_provider(redleader::crypto::provider().into())
+    let config = ServerConfig::builder_with_provider(redleader::internals::crypto_provider().into())
         .with_safe_default_protocol_versions()
         .expect("default TLS versions")
         .with_no_client_auth()
@@ -417,7 +417,7 @@ fn connector(pki: &Path) -> TlsConnector {
     let mut roots = RootCertStore::empty();
     roots.add(ca).expect("a certificate");
 
-    let config = ClientConfig::builder_with_provider(redleader::crypto::provider().into())
+    let config = ClientConfig::builder_with_provider(redleader::internals::crypto_provider().into())
         .with_safe_default_protocol_versions()
         .expect("default TLS versions")
         .with_root_certificates(roots)

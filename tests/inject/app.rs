@@ -50,7 +50,7 @@ impl App {
     }
 
     pub fn parse(manifests: &str) -> Self {
-        Self { objects: redleader::program::inject::objects(manifests).unwrap(), summary: String::new() }
+        Self { objects: redleader::internals::inject::objects(manifests).unwrap(), summary: String::new() }
     }
 
     /// Merges a patch into the first object of a kind. Null removes a field, and `{"0": …}` patches a list's item.

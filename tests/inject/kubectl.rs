@@ -20,7 +20,7 @@ fn changed_documents_mean_the_same_to_kubectl() {
     let many = proptest::collection::vec(yaml_value(), 100).no_shrink();
     let result = runner("kubectl", 5).run(&many, |values| {
         let input = with_unknown_fields(&format!("[{}]", values.join(", ")));
-        let output = redleader::program::inject::inject(&input, &config()).unwrap().manifests;
+        let output = redleader::internals::inject::inject(&input, &config()).unwrap().manifests;
         assert_fields_kept(&read_by_kubectl(&input), &read_by_kubectl(&output));
         Ok(())
     });

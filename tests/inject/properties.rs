@@ -5,8 +5,8 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 use serde_json::{Value, json};
 
 use crate::app::{App, IMAGE, MANIFESTS};
-use redleader::program::config::InjectConfig;
-use redleader::program::inject::{inject, objects};
+use redleader::internals::config::InjectConfig;
+use redleader::internals::inject::{inject, objects};
 use test_support::{Rng, scale};
 
 pub fn runner(name: &str, cases: u32) -> TestRunner {

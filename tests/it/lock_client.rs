@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
-use redleader::backend::lock_client::LockClient as Connections;
-use redleader::backend::redis::node::{NodeSettings, Password, TlsFiles};
-use redleader::backend::redis::url::NodeUrl;
+use redleader::internals::backend::LockClient as Connections;
+use redleader::internals::backend::NodeUrl;
+use redleader::internals::backend::{NodeSettings, Password, TlsFiles};
 use redleader_core::name::{LockName, Owner};
 use redleader_core::reply::{
     Answer, AttemptId, Claim, Ended, Input, Kind, NodeEvent, NodeIndex, NodeRequest, Operation, Outcome, Reply, Token,

@@ -5,7 +5,7 @@ use proptest::prelude::{Strategy, any};
 use proptest::prop_oneof;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use redleader::clock::Moment;
-use redleader::program::proxy::http2::{MAX_CALLS, OpenCalls, Recognition, Side, Tracker};
+use redleader::internals::proxy::{MAX_CALLS, OpenCalls, Recognition, Side, Tracker};
 use test_support::{Rng, scale};
 
 #[path = "../../fuzz/http2.rs"]

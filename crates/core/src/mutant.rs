@@ -1,6 +1,6 @@
 //! Mutants: deliberate bugs which prove that the tests can detect a broken rule.
 //!
-//! `crates/test-model/src/mutant.rs` lists the rule that each mutant breaks, and `src/program/simulation/tests.rs`
+//! `crates/test-model/src/mutant.rs` lists the rule that each mutant breaks, and `src/program/tests/simulation/tests.rs`
 //! those of the handovers. The mutants themselves are in `tests/mutants.patch`, which mutant builds apply to a copy of
 //! the sources. The switch needs `--cfg redleader_mutants`, which `scripts/rustc-mutants` sets.
 

@@ -343,7 +343,7 @@ pub fn lease_path(name: &str) -> String {
 
 fn acceptor((cert, key): &(PathBuf, PathBuf)) -> TlsAcceptor {
     let chain: Vec<_> = CertificateDer::pem_file_iter(cert).unwrap().map(Result::unwrap).collect();
-    let config = ServerConfig::builder_with_provider(redleader::crypto::provider().into())
+    let config = ServerConfig::builder_with_provider(redleader::internals::crypto_provider().into())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

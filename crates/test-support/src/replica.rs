@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use redleader::metrics::DEFINITIONS;
+use redleader::internals::metrics::DEFINITIONS;
 use rustix::process::Signal;
 use serde_json::Value as Json;
 

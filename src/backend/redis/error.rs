@@ -169,7 +169,7 @@ const MESSAGES: [(&str, Kind); 37] = [
 /// Classifies a server error, given without the leading `-`. Ignores case and a leading `ERR`, because proxies and
 /// forks differ in both.
 #[must_use]
-pub fn classify(text: &str) -> Kind {
+pub(crate) fn classify(text: &str) -> Kind {
     if let Some(ours) = text.strip_prefix("REDLEADER ") {
         return match ours.split(' ').next() {
             Some("NORUN") => Kind::NoRunId,

@@ -171,4 +171,4 @@ pub enum NodesError {
     Twice(String),
 }
 
-crate::error_format::debug_as_display!(NodesError);
+crate::util::error_format::debug_as_display!(NodesError);

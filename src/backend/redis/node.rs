@@ -9,7 +9,7 @@ mod dial;
 mod erase;
 mod handshake;
 mod opening;
-pub mod probe;
+pub(crate) mod probe;
 mod publish;
 pub(crate) mod request;
 mod resolver;
@@ -17,7 +17,7 @@ mod role;
 mod settings;
 pub(crate) mod subscription;
 mod tls;
-pub mod usage;
+pub(crate) mod usage;
 mod wire;
 
 use std::collections::VecDeque;
@@ -36,13 +36,13 @@ use redleader_core::reply::{Kind, NodeEvent, NodeIndex, Op, Outcome, Reply};
 
 use connection::{Connection, Incoming};
 pub(crate) use dial::Reached;
-pub use erase::erase;
+pub(crate) use erase::erase;
 use opening::{Opened, Opening};
 use publish::{Publication, Publisher};
-pub use request::ClientEvent;
+pub(crate) use request::ClientEvent;
 use request::{ErrorDetail, PlainReply, Requester, Tag};
 pub use settings::{NodeSettings, Password, TlsFiles};
-pub use tls::{TlsFileError, TlsFileFault};
+pub(crate) use tls::{TlsFileError, TlsFileFault};
 
 /// Reading pauses after this many events, so that their locks make progress during a burst of replies.
 const MAX_UNHANDLED: usize = 64;

@@ -291,7 +291,7 @@ fn quarantine_ms(quarantine: Duration) -> u64 {
 
 /// Returns the sorted, comma-separated 8-digit hashes of `host:port/db`, so that two lists can be compared by node.
 #[must_use]
-pub fn fingerprint<'a>(urls: impl Iterator<Item = &'a NodeUrl>) -> String {
+pub(crate) fn fingerprint<'a>(urls: impl Iterator<Item = &'a NodeUrl>) -> String {
     let mut hashes: Vec<String> = urls.map(|url| format!("{:08x}", fnv1a(&url.fingerprint_source()))).collect();
     hashes.sort_unstable();
     hashes.join(",")

@@ -144,7 +144,7 @@ pub enum NodeUrlError {
     InComment,
 }
 
-crate::error_format::debug_as_display!(NodeUrlError);
+crate::util::error_format::debug_as_display!(NodeUrlError);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Transport {

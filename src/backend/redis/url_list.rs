@@ -5,7 +5,7 @@ use super::url::{NodeUrl, NodeUrlError, begins_with_scheme};
 use crate::input::user_text;
 
 /// The result of parsing one list entry.
-pub type Entry = Result<NodeUrl, NodeUrlError>;
+pub(crate) type Entry = Result<NodeUrl, NodeUrlError>;
 
 /// Parses a flag or variable value, in which every comma is a separator.
 #[must_use]

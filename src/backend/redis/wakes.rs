@@ -10,7 +10,7 @@ use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
 
 use crate::backend::lock::LockId;
-use crate::backend::redis::replica_info::{Describe, ReplicaInfo};
+use crate::replica::replica_info::{Describe, ReplicaInfo};
 use redleader_core::name::LockName;
 
 /// The state shared by the client and all listeners.

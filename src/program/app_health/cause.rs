@@ -6,9 +6,10 @@ use std::net::SocketAddr;
 use thiserror::Error;
 
 /// The remedy for a CMD that has failed.
-pub const AFTER_EXIT: &str = "read CMD's output in the replica's log; --on-exit sets what follows an exit";
+pub(crate) const AFTER_EXIT: &str = "read CMD's output in the replica's log; --on-exit sets what follows an exit";
 /// The remedy for any failure with `--exit-on-failure`, after which the log is that of an earlier container.
-pub const AFTER_RESTART: &str = "once the container has restarted, read CMD's output with `kubectl logs --previous`";
+pub(crate) const AFTER_RESTART: &str =
+    "once the container has restarted, read CMD's output with `kubectl logs --previous`";
 
 /// The result of a check that has failed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

@@ -10,9 +10,9 @@ use super::machine::{Observation, ReplicaState};
 use super::monitor::AppMonitor;
 use super::presence::Presence;
 use super::settings::AppReady;
-use crate::backoff::sleep;
 use crate::clock::{self, Moment};
 use crate::program::kubernetes::AppContainer;
+use crate::util::backoff::sleep;
 
 /// Polls the app's presence until the process exits.
 pub(super) async fn watch(ready: &AppReady, monitor: &AppMonitor) {

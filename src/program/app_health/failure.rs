@@ -27,7 +27,7 @@ impl From<FailedCheck> for CheckFault {
 /// The reason why a health check failed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum Failure {
+pub(crate) enum Failure {
     /// The check took longer than its timeout.
     #[error("no answer within {}", humantime::format_duration(*.0))]
     Timeout(Duration),

@@ -17,8 +17,8 @@ use super::probe::Probe;
 use super::schedule::Schedule;
 use super::serving_checks::ServingChecks;
 use super::settings::WatchedApp;
-use crate::backoff::sleep;
 use crate::clock;
+use crate::util::backoff::sleep;
 use redleader_core::reply::Token;
 
 /// Checks the app in each leadership, until the process exits.

@@ -18,7 +18,7 @@ use redleader_core::reply::Token;
 
 /// A CMD that has failed a check, or has closed its ports.
 #[derive(Clone, Copy, Debug)]
-pub struct FailedApp {
+pub(crate) struct FailedApp {
     token: Token,
     /// The time that CMD gets to exit, if that is less than the stop timeout.
     pub termination_grace: Option<Duration>,
@@ -26,7 +26,7 @@ pub struct FailedApp {
 
 /// The app's health on this replica, which the checks and the wrapper share.
 #[derive(Debug)]
-pub struct AppMonitor {
+pub(crate) struct AppMonitor {
     machine: Mutex<HealthMachine>,
     has_command: bool,
     failed: Mutex<Option<FailedApp>>,
@@ -42,7 +42,7 @@ pub struct AppMonitor {
 impl AppMonitor {
     /// Creates the monitor. [`super::start`] starts its checks.
     #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         app: &WatchedApp,
         ready: Option<&AppReady>,
         gate: Option<Arc<GateSwitch>>,
@@ -65,39 +65,39 @@ impl AppMonitor {
     }
 
     /// Starts the checks of a CMD that has just started.
-    pub async fn command_started(&self, token: Token) {
+    pub(crate) async fn command_started(&self, token: Token) {
         self.observe(Observation::Started).await;
         self.command.send_replace(Some(token));
     }
 
     /// Ends the checks of CMD, and closes the gate until the next CMD serves.
-    pub async fn command_exited(&self) {
+    pub(crate) async fn command_exited(&self) {
         self.command.send_replace(None);
         self.observe(Observation::Exited).await;
     }
 
     /// Records that CMD has exited by itself, with the exit code if that is a failure. Returns the number of the app's
     /// consecutive failures.
-    pub async fn record_outcome(&self, outcome: Result<(), u8>) -> u32 {
+    pub(crate) async fn record_outcome(&self, outcome: Result<(), u8>) -> u32 {
         self.observe(Observation::Outcome(outcome)).await;
         self.machine().failure_count()
     }
 
     /// Returns true if the app has not served for its whole start budget, however often CMD has started in that time.
     #[must_use]
-    pub fn is_overdue(&self) -> bool {
+    pub(crate) fn is_overdue(&self) -> bool {
         self.machine().is_overdue(clock::now())
     }
 
     /// Returns the failure that has ended the leadership with this token, if any.
     #[must_use]
-    pub fn failure_in(&self, token: Token) -> Option<FailedApp> {
+    pub(crate) fn failure_in(&self, token: Token) -> Option<FailedApp> {
         self.failed().filter(|failed| failed.token == token)
     }
 
     /// Returns this replica's pod.
     #[must_use]
-    pub const fn pod(&self) -> &OwnPod {
+    pub(crate) const fn pod(&self) -> &OwnPod {
         &self.pod
     }
 

@@ -15,9 +15,9 @@ use tracing::debug;
 use super::blocking::BlockingCall;
 use super::cause::Refused;
 use super::sockets::{self, Listener};
-use crate::backoff::sleep;
 use crate::clock::{self, Moment};
 use crate::program::proxy::{GateSwitch, Port};
+use crate::util::backoff::sleep;
 
 /// The interval between probes, and the timeout of one.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);

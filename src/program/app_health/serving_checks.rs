@@ -14,8 +14,8 @@ use super::probe::Probe;
 use super::proxied_ports::ProxiedPorts;
 use super::schedule::Schedule;
 use super::settings::WatchedApp;
-use crate::backoff::{Backoff, sleep};
 use crate::clock::{self, Moment};
+use crate::util::backoff::{Backoff, sleep};
 
 /// The range of the backoff between two inspections of closed ports, which the app does not notice.
 const MIN_PAUSE: Duration = Duration::from_millis(5);

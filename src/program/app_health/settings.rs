@@ -7,7 +7,7 @@ use super::probe::Probe;
 use crate::program::proxy::{Port, Startup};
 
 /// The explanation for a health check that waits for CMD, while CMD waits for the election.
-pub const CHECK_OF_COMMAND: &str = "CMD runs only on the leader, so a check of CMD delays each election by \
+pub(crate) const CHECK_OF_COMMAND: &str = "CMD runs only on the leader, so a check of CMD delays each election by \
                                     --app-grace: check its dependencies instead, and use --proxy-startup-check to \
                                     wait for CMD";
 

@@ -12,9 +12,9 @@ use std::time::Duration;
 use tracing::info;
 
 use super::sockets::open_ports;
-use crate::backoff::sleep;
 use crate::clock::{self, BootTimer, Moment};
 use crate::driver::watch::Watch;
+use crate::util::backoff::sleep;
 
 /// Slightly less than the shortest grace period, 1 s. A SIGTERM within this time of the drain means that the app has
 /// exited.

@@ -12,7 +12,7 @@ use tokio_rustls::rustls::{ClientConfig, DigitallySignedStruct, Error, Signature
 
 /// Performs the handshake. A host name is sent as the server name, and an IP address is not.
 pub(super) async fn connect(stream: TcpStream, name: Option<&str>) -> io::Result<TlsStream<TcpStream>> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(crate::crypto::provider()));
+    let builder = ClientConfig::builder_with_provider(Arc::new(crate::util::crypto::provider()));
     let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
     let config = builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate)).with_no_client_auth();
     let name = match name {
@@ -56,7 +56,7 @@ impl ServerCertVerifier for AnyCertificate {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        let mut schemes = crate::crypto::provider().signature_verification_algorithms.supported_schemes();
+        let mut schemes = crate::util::crypto::provider().signature_verification_algorithms.supported_schemes();
         // No signature is verified, so this need not be an algorithm that the provider has.
         schemes.push(SignatureScheme::ECDSA_NISTP521_SHA512);
         schemes

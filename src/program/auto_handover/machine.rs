@@ -13,12 +13,12 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::rules::{Rules, Standbys};
-use crate::app_fault::AppFault;
 use crate::backend::redis::node::subscription::listing::Listing;
-use crate::backend::redis::replica_info::{Reachability, ReplicaInfo};
 use crate::clock::{Moment, millis};
 use crate::program::app_health::readiness::{AppReadiness, Finding};
 use crate::program::kubernetes::{Exclusion, Publication};
+use crate::replica::app_fault::AppFault;
+use crate::replica::replica_info::{Reachability, ReplicaInfo};
 use input::AppEffect;
 pub(crate) use input::{Holder, Situation};
 pub(crate) use output::{Handover, HandoverEvent, Report, Trigger};

@@ -129,11 +129,11 @@ pub enum Command {
 }
 
 /// The subcommand that the reaper executes after its wrapper has died.
-pub const RELEASE_LOCK: &str = "release-lock";
+pub(crate) const RELEASE_LOCK: &str = "release-lock";
 /// The hidden subcommand that runs the reaper or the watchdog.
-pub const WATCHDOG: &str = "watchdog";
+pub(crate) const WATCHDOG: &str = "watchdog";
 /// The hidden subcommand that ties the lifetime of a process to its parent.
-pub const DIE_WITH_PARENT: &str = "tied";
+pub(crate) const DIE_WITH_PARENT: &str = "tied";
 
 fn usage_with_lock(command: &str) -> String {
     format!("redleader {command} [LOCK] [OPTIONS]")

@@ -10,7 +10,7 @@ pub(super) const POD_VARIABLES: [&str; 3] = ["POD_NAME", "POD_NAMESPACE", "POD_U
 /// The password for URLs that have none. This is the only setting without a flag.
 pub(super) const PASSWORD_VARIABLE: &str = "REDLEADER_REDIS_PASSWORD";
 /// The control address of the replica that started this process or one of its ancestors.
-pub const OWN_CONTROL_VARIABLE: &str = "REDLEADER_OWN_CONTROL";
+pub(crate) const OWN_CONTROL_VARIABLE: &str = "REDLEADER_OWN_CONTROL";
 
 /// The lock, its backend and its timing.
 #[derive(Args)]

@@ -27,7 +27,7 @@ pub fn parse() -> Result<Cli, Stop> {
 ///
 /// # Errors
 /// Fails if the path of the binary cannot be read from /proc.
-pub fn same_command() -> io::Result<std::process::Command> {
+pub(crate) fn same_command() -> io::Result<std::process::Command> {
     let mut command = std::process::Command::new(std::env::current_exe()?);
     let mut arguments = std::env::args_os();
     command.arg0(arguments.next().unwrap_or_default()).args(arguments);

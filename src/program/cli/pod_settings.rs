@@ -11,7 +11,7 @@ use super::parse::note_defaults;
 ///
 /// # Errors
 /// Fails with the kind of the parser's error, whose text may contain a secret.
-pub fn wrapper_args(variables: &BTreeMap<&str, String>) -> Result<RunArgs, String> {
+pub(crate) fn wrapper_args(variables: &BTreeMap<&str, String>) -> Result<RunArgs, String> {
     let given =
         flags().into_iter().filter_map(|(flag, name)| Some(format!("{flag}={}", variables.get(name.as_str())?)));
     let words = ["run".to_owned()].into_iter().chain(given).chain(["--".to_owned(), "app".to_owned()]);
@@ -25,7 +25,7 @@ pub fn wrapper_args(variables: &BTreeMap<&str, String>) -> Result<RunArgs, Strin
 
 /// Replaces each flag of `run` in a message with its environment variable.
 #[must_use]
-pub fn with_variable_names(message: &str) -> String {
+pub(crate) fn with_variable_names(message: &str) -> String {
     let mut flags = flags();
     // A short flag may be the beginning of a longer one.
     flags.sort_by_key(|(flag, _)| std::cmp::Reverse(flag.len()));

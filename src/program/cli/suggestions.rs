@@ -38,7 +38,7 @@ pub(super) fn ignored_by_inject() -> Vec<String> {
 
 /// Returns a warning for each of these names that is not a setting, but resembles one or has the prefix.
 #[must_use]
-pub fn unknown_settings(mut names: Vec<String>) -> Vec<String> {
+pub(crate) fn unknown_settings(mut names: Vec<String>) -> Vec<String> {
     let settings = settings();
     names.retain(|name| !settings.contains(name) && !SET_FOR_CHILDREN.contains(&name.as_str()));
     names.sort_unstable();

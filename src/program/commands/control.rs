@@ -9,12 +9,12 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 
-use crate::app_fault::AppFault;
 use crate::program::commands::CommandOutput;
 use crate::program::http::client::{self, ClientError, Method, ReadBody};
 use crate::program::http::{ControlAddress, Faults, Report};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::log;
+use crate::replica::app_fault::AppFault;
 
 /// The error of a request to the local replica.
 #[derive(Debug, Error)]
@@ -70,7 +70,7 @@ impl From<ControlError> for CommandOutput {
 ///
 /// # Errors
 /// Fails if the response is missing or invalid.
-pub async fn leader(control: &ControlAddress) -> Result<serde_json::Value, ControlError> {
+pub(crate) async fn leader(control: &ControlAddress) -> Result<serde_json::Value, ControlError> {
     let body = ask(control, Method::GET, "/leader").await?;
     serde_json::from_str(&body).map_err(|_| ControlError::NotRedleader(control.clone()))
 }

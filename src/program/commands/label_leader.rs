@@ -6,12 +6,12 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::api_server::Api;
-use crate::backoff::sleep;
 use crate::clock;
 use crate::program::commands::{CommandOutput, rbac};
 use crate::program::config::LabelLeaderConfig;
 use crate::program::kubernetes::FirstLabel;
 use crate::program::output::exit::ExitCode;
+use crate::util::backoff::sleep;
 
 /// The retry interval.
 const PERIOD: Duration = Duration::from_millis(500);

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::app_fault::AppFault;
 use crate::program::http::report::Quorum;
 use crate::program::proxy::greeting::{self, Peer};
+use crate::replica::app_fault::AppFault;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::leadership::{NoLeader, Obstacle, Vote};
 use redleader_core::lower_median;
@@ -19,7 +19,7 @@ pub(super) const UNUSED_REMEDY: &str = "check the lock's name, and that a replic
 
 /// The last reply of every node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Observation {
+pub(crate) struct Observation {
     /// The nodes, in the configured order.
     pub nodes: Vec<NodeState>,
     /// True if no replica has begun the quarantine on any node that answers, so that waiting alone does not end it.
@@ -28,7 +28,7 @@ pub struct Observation {
 
 /// The last reply of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodeState {
+pub(crate) struct NodeState {
     /// The node's name.
     pub node: String,
     /// The owner of the lock on this node, whether the node's vote counts or not.
@@ -57,7 +57,7 @@ pub struct NodeState {
 
 /// The owner of the lock on a quorum of nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Holder {
+pub(crate) struct Holder {
     /// The owner.
     pub owner: Owner,
     /// The owner's fencing token, if known.
@@ -70,7 +70,7 @@ pub struct Holder {
 impl Holder {
     /// Returns the holder's display name.
     #[must_use]
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
@@ -86,7 +86,7 @@ impl Holder {
 
     /// Returns the display name, with the fencing token if it is known.
     #[must_use]
-    pub fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         let token = self.token.map(|token| format!(", token {token}")).unwrap_or_default();
         format!("{}{token}", self.name())
     }
@@ -95,7 +95,7 @@ impl Holder {
 impl Observation {
     /// Creates an observation. A server with two addresses gets only one vote (protocol rule 10).
     #[must_use]
-    pub fn new(mut nodes: Vec<NodeState>) -> Self {
+    pub(crate) fn new(mut nodes: Vec<NodeState>) -> Self {
         let mut runs = BTreeSet::new();
         for node in nodes.iter_mut().filter(|node| node.run.is_some_and(|run| !runs.insert(run))) {
             node.vote = Vote::Void;
@@ -119,7 +119,7 @@ impl Observation {
     /// Compares the nodes' clocks. A node whose clock differs from the median by more than half a quarantine cannot
     /// vote for a new leader.
     #[must_use]
-    pub fn with_clocks(mut self, replies: &[Option<Reply>], quarantine: Duration) -> Self {
+    pub(crate) fn with_clocks(mut self, replies: &[Option<Reply>], quarantine: Duration) -> Self {
         // Compute the offset of a node's TIME from the local clock, and its error bound.
         let clock = |(seen, reply): (&NodeState, &Option<Reply>)| {
             let time = signed(seen.time_us?);
@@ -142,31 +142,31 @@ impl Observation {
 
     /// Returns the only node if the backend is a Lease.
     #[must_use]
-    pub fn lease(&self) -> Option<&NodeState> {
+    pub(crate) fn lease(&self) -> Option<&NodeState> {
         self.nodes.first().filter(|node| BackendKind::of([node.node.as_str()]) == BackendKind::Lease)
     }
 
     /// Returns the number of votes that a leader needs.
     #[must_use]
-    pub fn quorum(&self) -> usize {
+    pub(crate) fn quorum(&self) -> usize {
         quorum(self.nodes.len())
     }
 
     /// Returns the number of nodes that replied without an error.
     #[must_use]
-    pub fn reachable(&self) -> usize {
+    pub(crate) fn reachable(&self) -> usize {
         self.nodes.iter().filter(|node| node.error.is_none()).count()
     }
 
     /// Returns the number of nodes that can vote for a new leader, now or after a quarantine.
     #[must_use]
-    pub fn voters(&self) -> usize {
+    pub(crate) fn voters(&self) -> usize {
         self.nodes.iter().filter(|node| node.error.or(node.rejection).is_none() && node.vote != Vote::Void).count()
     }
 
     /// Describes the backend's reachability for text output.
     #[must_use]
-    pub fn answering(&self) -> String {
+    pub(crate) fn answering(&self) -> String {
         if let Some(lease) = self.lease() {
             return format!("{} {}", lease.node, if lease.error.is_none() { "can be read" } else { "cannot be read" });
         }
@@ -175,13 +175,13 @@ impl Observation {
 
     /// Returns the required and reachable node counts for JSON output.
     #[must_use]
-    pub fn quorum_report(&self) -> Quorum {
+    pub(crate) fn quorum_report(&self) -> Quorum {
         Quorum { required: self.quorum(), reachable: self.reachable() }
     }
 
     /// Returns the owner that has a quorum of valid votes. A Lease also names a holder whose time is up.
     #[must_use]
-    pub fn holder(&self) -> Option<Holder> {
+    pub(crate) fn holder(&self) -> Option<Holder> {
         self.holder_among(|node| node.vote == Vote::Held).filter(|holder| !holder.left.is_zero())
     }
 
@@ -206,7 +206,7 @@ impl Observation {
     /// A fencing token is the nodes' time of the attempt (protocol rule 18), unless a larger token existed. Returns
     /// `None` if the token is unknown or is not a plausible time.
     #[must_use]
-    pub fn since_us(&self) -> Option<u64> {
+    pub(crate) fn since_us(&self) -> Option<u64> {
         /// The start of 2020. A smaller token is a counter and not a time.
         const TIMES_FROM: u64 = 1_577_836_800_000_000;
         let token = self.holder()?.token?;
@@ -216,7 +216,7 @@ impl Observation {
 
     /// Returns true if there is a leader, and every node votes for it or is about to.
     #[must_use]
-    pub fn is_healthy(&self) -> bool {
+    pub(crate) fn is_healthy(&self) -> bool {
         let Some(held) = self.holder() else { return false };
         let votes = |node: &NodeState| node.vote == Vote::Held && node.owner.as_ref() == Some(&held.owner);
         let is_next = |node: &NodeState| node.vote == Vote::Free && node.rejection.is_none() && self.is_leader_new();
@@ -226,7 +226,7 @@ impl Observation {
     /// Returns true if the leader was elected within the last TTL. It may have won with a bare quorum; the other nodes
     /// get the key with an extend.
     #[must_use]
-    pub fn is_leader_new(&self) -> bool {
+    pub(crate) fn is_leader_new(&self) -> bool {
         let Some(token) = self.holder().and_then(|held| held.token) else { return false };
         let mut voters = self.nodes.iter().filter(|node| node.token == Some(token));
         voters.any(|node| node.time_us.is_some_and(|now| now.abs_diff(token) < micros(node.ttl)))
@@ -234,7 +234,7 @@ impl Observation {
 
     /// Describes in one line the leader, or the reason why there is none.
     #[must_use]
-    pub fn summary(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         // A node with a wrong clock has answered, although `doctor` reports it as an error.
         let answers = self.nodes.iter().filter(|node| matches!(node.error, None | Some(Kind::Clock))).count();
         match self.holder() {
@@ -246,7 +246,7 @@ impl Observation {
 
     /// Returns true if a new leader can be elected, now or after a quarantine, based on reads alone.
     #[must_use]
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.holder().is_none() && matches!(self.reason_from_votes(), NoLeader::Free | NoLeader::Quarantine(_))
     }
 
@@ -267,7 +267,7 @@ impl Observation {
 
     /// Returns the reason why there is no leader.
     #[must_use]
-    pub fn no_leader(&self) -> NoLeader {
+    pub(crate) fn no_leader(&self) -> NoLeader {
         if !self.awaits_first_replica() {
             return self.reason_from_votes();
         }
@@ -347,7 +347,7 @@ impl NodeState {
 
     /// Describes the node's problem and its fix, if it has one.
     #[must_use]
-    pub fn advice(&self) -> Option<String> {
+    pub(crate) fn advice(&self) -> Option<String> {
         if let Some(kind) = self.error.or(self.rejection) {
             return Some(format!("{}: {}", kind.as_str(), kind.advice()));
         }

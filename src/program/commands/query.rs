@@ -9,10 +9,10 @@ use tokio::time::timeout;
 use crate::backend::lock_client::{Inbox, LockClient};
 use crate::backend::redis::node::{NodeSettings, probe};
 use crate::backend::redis::script::Scripts;
-use crate::backoff::sleep;
 use crate::clock::{self, Moment};
 use crate::program::commands::observe::{NodeState, Observation};
 use crate::program::config::Target;
+use crate::util::backoff::sleep;
 use redleader_core::reply::{Input, Kind, NodeEvent, NodeIndex, NodeRequest, Op, Operation, Outcome, Reply};
 
 /// The minimum interval between checks of whether the nodes would reject a new leader.
@@ -23,7 +23,7 @@ const REJECTIONS_EVERY: Duration = Duration::from_secs(5);
 const ROUND_TRIPS: u32 = 2;
 
 /// A client that keeps its connections to all nodes open for repeated observations.
-pub struct LockReader {
+pub(crate) struct LockReader {
     client: LockClient,
     inbox: Inbox,
     target: Target,
@@ -50,7 +50,7 @@ impl LockReader {
     ///
     /// # Errors
     /// Fails if the process is out of file descriptors, or if the backend is a Lease and the process is not in a pod.
-    pub fn start(target: Target) -> io::Result<Self> {
+    pub(crate) fn start(target: Target) -> io::Result<Self> {
         let (client, inbox) = match &target.lease {
             Some(lease) => LockClient::on_cas_backend(lease.connect(&target.timing)?, target.timing.round_timeout())?,
             None => LockClient::start(target.nodes.iter().map(with_time_to_resend).collect(), &target.lock, false)?,
@@ -60,7 +60,7 @@ impl LockReader {
     }
 
     /// Queries all nodes, and waits for the slowest one, but not beyond `limit`.
-    pub async fn observe(&mut self, limit: Option<Moment>) -> Observation {
+    pub(crate) async fn observe(&mut self, limit: Option<Moment>) -> Observation {
         self.round += 1;
         for node in 0..self.nodes.len() {
             self.nodes[node].is_settled = false;
@@ -91,7 +91,7 @@ impl LockReader {
     }
 
     /// Waits until `moment`, and handles input from the nodes in the meantime.
-    pub async fn pause(&mut self, moment: Moment) {
+    pub(crate) async fn pause(&mut self, moment: Moment) {
         while self.receive(moment).await {}
     }
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::backoff::sleep;
 use crate::clock;
 use crate::program::output::log;
+use crate::util::backoff::sleep;
 
 /// The maximum wait for a missing permission. A new Role takes a moment to reach all API servers.
 const LIMIT: Duration = Duration::from_secs(5);

@@ -8,13 +8,13 @@ use crate::api_server::LeaseLock;
 use crate::backend::redis::error::Failure;
 use crate::backend::redis::node::subscription::callee::Callee;
 use crate::backend::redis::node::subscription::listing::{Listing, list};
-use crate::backend::redis::replica_info::{Reachability, ReplicaInfo};
 use crate::program::commands::CommandOutput;
 use crate::program::commands::layout::{count, table, wrap};
 use crate::program::config::{Output, ReplicasConfig};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::lines::Lines;
-use crate::random;
+use crate::replica::replica_info::{Reachability, ReplicaInfo};
+use crate::util::random;
 use redleader_core::name::LockName;
 use redleader_core::reply::Kind;
 

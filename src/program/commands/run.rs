@@ -22,7 +22,7 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 use tracing::{error, info, warn};
 
-pub use self::error::RunError;
+pub(crate) use self::error::RunError;
 use self::listeners::Listeners;
 use self::recovery::enable_lock_recovery;
 use self::reporting::Reporting;
@@ -42,7 +42,7 @@ use crate::program::supervisor::{
     Inherited, Programs, StopSignals, Suspension, end_on_panic, is_job, kill_group_at_once, step_down_if_stalled,
     unblock_signals,
 };
-use crate::random;
+use crate::util::random;
 use redleader_core::kind::Kind;
 use redleader_core::name::Replica;
 use redleader_core::timing::Short;

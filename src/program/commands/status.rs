@@ -6,7 +6,6 @@ use std::time::{Duration, SystemTime};
 use serde::Serialize;
 
 use crate::api_server::{LeaseLock, Origin};
-use crate::app_fault::AppFault;
 use crate::clock;
 use crate::program::commands::layout::{label, row, wrap};
 use crate::program::commands::observe::{NodeState, Observation, seconds};
@@ -17,6 +16,7 @@ use crate::program::http::report::{HolderKind, Node, Quorum, describe};
 use crate::program::http::{ControlAddress, ReplicaFault};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::lines::Lines;
+use crate::replica::app_fault::AppFault;
 use redleader_core::leadership::Vote;
 
 /// Queries every node, and the local replica if there is one.

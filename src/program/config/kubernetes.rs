@@ -17,7 +17,7 @@ const SERVICE_SELECTOR: &str = "--kube-service-selector";
 
 /// The replica's pod. Each field is `None` if it was not configured.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Pod {
+pub(super) struct Pod {
     /// The pod name.
     pub name: Option<String>,
     /// The pod's namespace.

@@ -21,7 +21,7 @@ const MAX_HEAD_BYTES: usize = 256 * 1024;
 
 /// The handling of a response's body.
 #[derive(Clone, Copy, Debug)]
-pub enum ReadBody {
+pub(crate) enum ReadBody {
     /// Return it, and fail if it has more than this many bytes.
     AtMost(usize),
     /// Read and drop its start, so that the server can finish a short one. It may be endless, slow or broken.
@@ -35,7 +35,7 @@ pub enum ReadBody {
 
 /// An HTTP response.
 #[derive(Debug)]
-pub struct Response {
+pub(crate) struct Response {
     /// The status code.
     pub status: StatusCode,
     /// The headers.
@@ -48,7 +48,7 @@ pub struct Response {
 
 /// An error in an HTTP exchange.
 #[derive(Debug, Error)]
-pub enum ClientError {
+pub(crate) enum ClientError {
     /// The response is not HTTP, or the connection closed before the end of the head.
     #[error(transparent)]
     Head(#[from] hyper::Error),
@@ -61,7 +61,7 @@ pub enum ClientError {
 }
 
 /// Builds a request without a body. If `host` is not a valid header value, `localhost` is used instead.
-pub fn request(method: Method, host: &str, target: Uri) -> Request<Body> {
+pub(crate) fn request(method: Method, host: &str, target: Uri) -> Request<Body> {
     let mut request = Request::new(Body::empty());
     *request.method_mut() = method;
     *request.uri_mut() = target;
@@ -73,7 +73,7 @@ pub fn request(method: Method, host: &str, target: Uri) -> Request<Body> {
 }
 
 /// Sends `request` and reads the response.
-pub async fn send(
+pub(crate) async fn send(
     connection: impl AsyncRead + AsyncWrite + Unpin,
     request: Request<Body>,
     read: ReadBody,

@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 
 use super::endpoints::Endpoints;
 use super::response::line;
-use crate::backoff::sleep;
+use crate::util::backoff::sleep;
 use redleader_core::leadership::State::SteppingDown;
 
 /// The limit of concurrent waits on `--listen`, so that they cannot use up the connections that probes need.

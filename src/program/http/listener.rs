@@ -81,7 +81,7 @@ pub fn bind_tcp(address: SocketAddr) -> Result<Listener, BindError> {
 ///
 /// # Errors
 /// Fails if the port is in use or not permitted.
-pub fn bind_everywhere(port: u16) -> Result<Listener, BindError> {
+pub(crate) fn bind_everywhere(port: u16) -> Result<Listener, BindError> {
     public(bind_all_addresses(port), format!(":{port}"))
 }
 
@@ -89,7 +89,7 @@ pub fn bind_everywhere(port: u16) -> Result<Listener, BindError> {
 ///
 /// # Errors
 /// Fails if the address is in use or not permitted.
-pub fn bind_for_proxy(flag: &'static str, ip: Option<IpAddr>, port: u16) -> Result<TcpListener, BindError> {
+pub(crate) fn bind_for_proxy(flag: &'static str, ip: Option<IpAddr>, port: u16) -> Result<TcpListener, BindError> {
     let bind = || {
         let listener = ip.map_or_else(|| bind_all_addresses(port), |ip| TcpListener::bind((ip, port)))?;
         listener.set_nonblocking(true)?;

@@ -41,7 +41,7 @@ pub(super) fn answer(endpoints: &Endpoints) -> Response {
 
 /// Generates a CSP nonce for one response.
 fn nonce() -> io::Result<String> {
-    Ok(STANDARD.encode(crate::random::bytes::<16>()?))
+    Ok(STANDARD.encode(crate::util::random::bytes::<16>()?))
 }
 
 /// Returns the Content Security Policy, which allows only the page's own style and script, and requests to this

@@ -6,16 +6,16 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
+use crate::clock::wall_clock;
 use crate::clock::{Moment, millis};
 use crate::driver::promise::Source;
 use crate::driver::watch::Watch;
-use crate::wall_clock;
 use redleader_core::leadership::{Leadership, NodeView};
 use redleader_core::name::{Owner, Replica};
 use redleader_core::reply::Token;
 
 /// The schema version. Within a version, fields may be added but never removed.
-pub const SCHEMA: u32 = 1;
+pub(crate) const SCHEMA: u32 = 1;
 
 /// The fixed inputs of a report: the replica and the host's boot ID.
 #[derive(Clone, Debug)]

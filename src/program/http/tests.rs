@@ -306,7 +306,7 @@ async fn the_report_always_has_every_field() {
     assert!((110_000..=120_000).contains(&report.valid_for_ms), "{}", report.valid_for_ms);
     let since = humantime::parse_rfc3339(&report.since.unwrap()).unwrap();
     let now = clock::now();
-    let expected = crate::wall_clock::time_of(now - 5 * SECOND, now);
+    let expected = crate::clock::wall_clock::time_of(now - 5 * SECOND, now);
     let apart = since.duration_since(expected).unwrap_or_else(|error| error.duration());
     assert!(apart < SECOND, "{apart:?}");
 }

@@ -16,7 +16,7 @@ use super::publisher::{Publish, PublisherContext};
 use super::snapshot::Snapshot;
 use crate::api_server::failure::Failure;
 use crate::api_server::notation::{camel_case, timestamp};
-use crate::wall_clock;
+use crate::clock::wall_clock;
 use redleader_core::reply::Token;
 
 /// The condition without its `lastTransitionTime`.

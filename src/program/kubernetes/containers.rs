@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// An app container that runs alongside the sidecar.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AppContainer {
+pub(crate) struct AppContainer {
     /// True if the container is running.
     pub is_running: bool,
     /// The container's readiness, or `None` if it has neither a readiness probe nor a startup probe.

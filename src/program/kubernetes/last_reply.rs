@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::api_code::Code;
 use crate::api_server::failure::Failure;
+use redleader_core::api_code::Code;
 use redleader_core::reply::Token;
 
 /// The result of a publisher's patches.

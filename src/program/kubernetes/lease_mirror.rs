@@ -20,8 +20,8 @@ use crate::api_server::client::Objects;
 use crate::api_server::failure::Failure;
 use crate::api_server::notation::{LOCK, timestamp};
 use crate::api_server::permission::{self, Permission};
+use crate::clock::wall_clock;
 use crate::metrics::publishing::Code;
-use crate::wall_clock;
 use redleader_core::name::Replica;
 use redleader_core::reply::Token;
 

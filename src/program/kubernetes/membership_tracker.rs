@@ -8,9 +8,9 @@ use super::membership::{Exclusion, Membership, Publication};
 use super::pod::{LEADER, Pod};
 use super::selector::Selector;
 use super::settings::Settings;
-use crate::api_code::Code;
 use crate::api_server::failure::Failure;
 use crate::clock::Moment;
+use redleader_core::api_code::Code;
 use redleader_core::reply::Token;
 
 /// The API server's latest answers about the replica's pod.

@@ -15,10 +15,10 @@ use super::settings::PodName;
 use super::snapshot::Snapshot;
 use crate::api_server::client::{Api, Objects, REQUEST_LIMIT};
 use crate::api_server::failure::Failure;
-use crate::backoff::{Backoff, sleep, spread};
 use crate::clock::{self, Moment};
 use crate::metrics::PublisherMetrics;
 use crate::metrics::publishing::{Code, Target};
+use crate::util::backoff::{Backoff, sleep, spread};
 
 /// The inputs shared by all publishers.
 #[derive(Clone, Debug)]

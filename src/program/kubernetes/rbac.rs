@@ -9,7 +9,7 @@ use super::settings::Settings;
 use crate::api_server::client::Api;
 use crate::api_server::failure::Failure;
 use crate::api_server::permission::{Permission, is_granted};
-use crate::backoff::sleep;
+use crate::util::backoff::sleep;
 
 impl Settings {
     /// Returns the required permissions, each with the first flag that needs it.

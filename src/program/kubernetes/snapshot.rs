@@ -4,9 +4,9 @@ use std::time::{Duration, SystemTime};
 
 use tokio::sync::watch;
 
+use crate::clock::wall_clock;
 use crate::clock::{BootTimer, Moment};
 use crate::driver::watch::Watch;
-use crate::wall_clock;
 use redleader_core::event::StepDown;
 use redleader_core::leadership::Leadership;
 use redleader_core::name::Identity;

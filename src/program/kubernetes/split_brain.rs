@@ -14,9 +14,9 @@ use super::publisher::PublisherContext;
 use super::snapshot::Lead;
 use crate::api_server::failure::Failure;
 use crate::api_server::notation::timestamp;
-use crate::backoff::sleep;
+use crate::clock::wall_clock;
 use crate::metrics::Metrics;
-use crate::wall_clock;
+use crate::util::backoff::sleep;
 
 /// The polling interval, in TTLs.
 const POLL_EVERY_TTLS: u32 = 4;

@@ -18,9 +18,9 @@ use super::predecessor::{Displaced, clear_condition};
 use super::publisher::{PublisherContext, RetryState, wait_for};
 use super::snapshot::Snapshot;
 use super::watched_pod::WatchedPod;
-use crate::api_code::Code;
 use crate::api_server::failure::Failure;
-use crate::backoff::sleep;
+use crate::util::backoff::sleep;
+use redleader_core::api_code::Code;
 use redleader_core::reply::Token;
 
 /// Returns true if the successor's pod can have the traffic. Until then, a patch would turn an overlap into an outage.

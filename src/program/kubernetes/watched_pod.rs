@@ -14,7 +14,7 @@ use super::settings::PodName;
 use crate::api_server::client::{Api, Objects, REQUEST_LIMIT};
 use crate::api_server::failure::{Failure, within};
 use crate::api_server::watching::keep_watching;
-use crate::backoff::{sleep, spread};
+use crate::util::backoff::{sleep, spread};
 
 /// The shortest pause between two routine reads. With a restart of the watch, no minute has more than three requests.
 const READ_EVERY: Duration = Duration::from_secs(30);

@@ -215,7 +215,7 @@ impl Workload {
         if !self.is_newest(&workload, &pod, set.as_ref()) {
             return Ok(Some(self.explain_older(api, &workload, holder, &pod).await));
         }
-        Ok(unavailable(&workload, holder, &pod, crate::wall_clock::now()).map(NotRolledOut::unfinished))
+        Ok(unavailable(&workload, holder, &pod, crate::clock::wall_clock::now()).map(NotRolledOut::unfinished))
     }
 
     /// Returns true if a pod of this workload has its latest revision. `set` is the ReplicaSet that controls the pod.

@@ -23,7 +23,7 @@ use self::writer::Writer;
 use crate::program::output::lines::Lines;
 
 /// The time for which a blocked stderr can delay the exit.
-pub const FLUSH_LIMIT: Duration = Duration::from_millis(250);
+pub(crate) const FLUSH_LIMIT: Duration = Duration::from_millis(250);
 
 /// The log level and format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +66,7 @@ impl LogFormat {
 
 /// Returns the number of lines that this process has dropped because stderr was not read in time.
 #[must_use]
-pub fn dropped_lines() -> u64 {
+pub(crate) fn dropped_lines() -> u64 {
     writer::DROPPED.load(Ordering::Relaxed)
 }
 

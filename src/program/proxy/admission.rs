@@ -13,7 +13,7 @@ use redleader_core::reply::Token;
 
 /// The time for which the app is assumed to work on its last input, unless a complete response shows that it has
 /// finished.
-pub const WORK_LIMIT: Duration = Duration::from_secs(1);
+pub(crate) const WORK_LIMIT: Duration = Duration::from_secs(1);
 
 /// The way to the leader's app.
 #[derive(Debug)]

@@ -13,7 +13,7 @@ use tracing::field::display;
 use tracing::{info, warn};
 
 use super::failure::{Cause, Failure, describe};
-use crate::backoff::sleep;
+use crate::util::backoff::sleep;
 
 const WINDOW: Duration = Duration::from_secs(10);
 /// The number of different lines in one window, beyond which lines differ only by their event and cause.

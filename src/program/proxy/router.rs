@@ -42,7 +42,7 @@ const HANDING_OVER: &str = "the leader is handing over, and has not released the
 
 /// The proxy's settings, and its handles to the rest of the replica.
 #[derive(Debug)]
-pub struct Context {
+pub(crate) struct Context {
     /// The ports and the limit of accepted connections.
     pub settings: Settings,
     /// The maximum number of outgoing connections.

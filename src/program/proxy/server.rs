@@ -21,8 +21,8 @@ use super::settings::{Port, Protocol};
 use super::socket::{self, Socket};
 use super::stream;
 use super::upstream::Upstream;
-use crate::backoff::sleep;
 use crate::clock;
+use crate::util::backoff::sleep;
 
 /// The pause after a failed `accept`, which usually means that file descriptors or memory have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
@@ -31,7 +31,7 @@ const GREETING_LIMIT: Duration = Duration::from_secs(30);
 
 /// The connections that a listener accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub(crate) enum Purpose {
     /// Those of clients, on a proxy port.
     Proxy(Port),
     /// Those of other replicas, on the peer port.
@@ -40,7 +40,7 @@ pub enum Purpose {
 
 /// A bound port.
 #[derive(Debug)]
-pub struct Listener {
+pub(crate) struct Listener {
     /// The connections that it accepts.
     pub purpose: Purpose,
     /// The listening socket, in non-blocking mode.

@@ -63,7 +63,7 @@ pub struct Settings {
 
 /// The limits of the time for which a request is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HoldLimits {
+pub(crate) struct HoldLimits {
     /// The limit that covers a failover, or a handover with its drain and the stop of CMD.
     pub handover: Duration,
     /// The time that is added once, if the leader reports that its app is starting.

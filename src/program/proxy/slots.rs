@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::{AcquireError, Notify, OwnedSemaphorePermit, Semaphore};
 
-use crate::backoff::sleep;
+use crate::util::backoff::sleep;
 
 /// The idle time after which a connection may be closed to make room. A busier client would probably be sending its
 /// next request at that moment.

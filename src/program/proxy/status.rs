@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use super::gate::{check_app, check_opened};
 use super::greeting::{self, Peer, PeerError};
 use super::switch::{GateSwitch, Startup};
-use crate::app_fault::AppFault;
 use crate::clock::{self, Moment};
 use crate::driver::watch::Watch;
 use crate::metrics::proxy::ProxyMetrics;
+use crate::replica::app_fault::AppFault;
 use redleader_core::name::LockName;
 
 /// A view of the proxy from another thread.

@@ -26,7 +26,7 @@ pub enum Startup {
 
 /// The process that works on the gate's requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AppWork {
+pub(crate) enum AppWork {
     /// The app runs independently of the leadership, so nothing but the gate ends its requests.
     Elsewhere,
     /// The app is CMD, which is stopped at a step-down.
@@ -35,7 +35,7 @@ pub enum AppWork {
 
 /// The state of the leader's app. The texts give the reason why it does not serve.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AppState {
+pub(crate) enum AppState {
     /// It accepts connections, and has passed its startup check and its readiness check.
     Serving,
     /// It gets requests, but has failed its last liveness check.
@@ -49,7 +49,7 @@ pub enum AppState {
 impl AppState {
     /// Returns the state of an app that has not been checked yet.
     #[must_use]
-    pub fn starting() -> Self {
+    pub(crate) fn starting() -> Self {
         Self::Starting("the app is starting".to_owned())
     }
 }
@@ -66,7 +66,7 @@ pub(super) enum Command {
 
 /// The switch that opens the gate.
 #[derive(Debug)]
-pub struct GateSwitch {
+pub(crate) struct GateSwitch {
     pub(super) startup: Startup,
     /// The leadership that the gate was opened for, until its last work has ended.
     pub(super) opened: watch::Sender<Option<Token>>,
@@ -97,7 +97,7 @@ impl GateSwitch {
     }
 
     /// Opens the gate until the leadership with this token ends.
-    pub fn open(&self, token: Token, work: AppWork) {
+    pub(crate) fn open(&self, token: Token, work: AppWork) {
         let state = if self.startup == Startup::Unobserved { AppState::Serving } else { AppState::starting() };
         self.app.send_replace((Some(token), state));
         self.command.send_replace(if work == AppWork::Command { Command::Present } else { Command::Absent });
@@ -106,7 +106,7 @@ impl GateSwitch {
     }
 
     /// Notes that CMD's last process has exited, and that this leadership starts no other.
-    pub fn note_command_gone(&self) {
+    pub(crate) fn note_command_gone(&self) {
         self.command.send_modify(|command| {
             if *command == Command::Present {
                 *command = Command::Gone(clock::now());
@@ -116,31 +116,31 @@ impl GateSwitch {
 
     /// Returns true if a step-down no longer delays CMD's stop signal for requests in flight.
     #[must_use]
-    pub fn is_drained(&self) -> bool {
+    pub(crate) fn is_drained(&self) -> bool {
         *self.is_drained.borrow()
     }
 
     /// Waits until [`GateSwitch::is_drained`] is true.
-    pub async fn drained(&self) {
+    pub(crate) async fn drained(&self) {
         // The channel cannot close, because `self` is its sender.
         let _ = self.is_drained.subscribe().wait_for(|is_drained| *is_drained).await;
     }
 
     /// Waits until the gate is closed and the app has no work left from it.
-    pub async fn emptied(&self) {
+    pub(crate) async fn emptied(&self) {
         // The channel cannot close, because `self` is its sender.
         let _ = self.opened.subscribe().wait_for(Option::is_none).await;
     }
 
     /// Waits until the gate has been opened for another leadership than `last`, and returns its token.
-    pub async fn opened_after(&self, last: Option<Token>) -> Token {
+    pub(crate) async fn opened_after(&self, last: Option<Token>) -> Token {
         let mut app = self.app.subscribe();
         // The channel cannot close, because `self` is its sender.
         app.wait_for(|(token, _)| *token != last).await.map_or(last, |app| app.0).unwrap_or_default()
     }
 
     /// Sets the app's state, unless the gate has been opened for another leadership.
-    pub fn set_app_state(&self, of: Token, new: AppState) {
+    pub(crate) fn set_app_state(&self, of: Token, new: AppState) {
         self.app.send_modify(|(token, state)| {
             if *token == Some(of) {
                 *state = new;
@@ -149,13 +149,13 @@ impl GateSwitch {
     }
 
     /// Sets the time from which [`GateSwitch::is_started_up`] is true.
-    pub fn set_started_up_at(&self, at: Option<Moment>) {
+    pub(crate) fn set_started_up_at(&self, at: Option<Moment>) {
         *self.started_up_at.lock().unwrap_or_else(PoisonError::into_inner) = at;
     }
 
     /// Returns true if the app has been serving for its start budget, so that it will open no further port.
     #[must_use]
-    pub fn is_started_up(&self) -> bool {
+    pub(crate) fn is_started_up(&self) -> bool {
         self.started_up_at.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|at| at <= clock::now())
     }
 
@@ -174,12 +174,12 @@ impl GateSwitch {
 
     /// Returns true if the app has just refused the gate's last connection to this address.
     #[must_use]
-    pub fn has_refused(&self, app: SocketAddr) -> bool {
+    pub(crate) fn has_refused(&self, app: SocketAddr) -> bool {
         self.refusals().get(&app).is_some_and(|at| clock::now().since(*at) < REFUSAL_COUNTS_FOR)
     }
 
     /// Waits until the app has refused a connection since the last call.
-    pub async fn refusal(&self) {
+    pub(crate) async fn refusal(&self) {
         self.refused.notified().await;
     }
 

@@ -11,8 +11,8 @@ use super::group::Phase;
 use super::settings::Protocol;
 use super::slots::Slot;
 use super::socket::Socket;
-use crate::backoff::sleep;
 use crate::clock;
+use crate::util::backoff::sleep;
 
 /// The reason why the proxy ends a connection that is in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -25,7 +25,7 @@ static GROUP: AtomicI32 = AtomicI32::new(0);
 
 /// Kills the child's process group, if any, before this process exits after a failure. The watchdog kills the other
 /// descendants.
-pub fn kill_group_at_once() {
+pub(crate) fn kill_group_at_once() {
     if let Some(group) = Pid::from_raw(GROUP.swap(0, Ordering::SeqCst)) {
         let _ = kill_process_group(group, Signal::KILL);
     }

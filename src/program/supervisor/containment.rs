@@ -14,7 +14,7 @@ use super::executable::Program;
 
 /// The method for killing children.
 #[derive(Clone, Debug)]
-pub struct Containment {
+pub(crate) struct Containment {
     /// The cgroup under which each child gets its own, or `None` if only signals are used.
     parent: Option<Cgroup>,
     /// A known reason why a process could survive a stop, with the remedy.
@@ -24,7 +24,7 @@ pub struct Containment {
 impl Containment {
     /// Chooses the most reliable method that the system allows for CMD (`main`) and the hooks.
     #[must_use]
-    pub fn find(main: Option<&Program>) -> Self {
+    pub(crate) fn find(main: Option<&Program>) -> Self {
         let has = |capability| capabilities(None).is_ok_and(|sets| sets.effective.contains(capability));
         let may_change_user = has(CapabilitySet::SETUID) || main.is_some_and(runs_as_other_user);
         let is_foreign = may_change_user && !has(CapabilitySet::KILL);

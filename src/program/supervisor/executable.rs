@@ -15,7 +15,7 @@ use crate::program::output::exit::ExitCode;
 
 /// A resolved executable and its arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program {
+pub(crate) struct Program {
     /// The path of the executable.
     pub path: PathBuf,
     /// The arguments, without `argv[0]`.
@@ -24,7 +24,7 @@ pub struct Program {
 
 /// The resolved CMD and hooks.
 #[derive(Clone, Debug)]
-pub struct Programs {
+pub(crate) struct Programs {
     /// CMD, if one was given.
     pub main: Option<Program>,
     pub(super) on_elected: Option<Program>,
@@ -90,7 +90,7 @@ impl Program {
     ///
     /// # Errors
     /// Fails if the file does not exist or is not executable, or if its interpreter or dynamic loader is missing.
-    pub fn find(what: &'static str, words: &[OsString], search: Option<&OsStr>) -> Result<Self, CommandError> {
+    pub(crate) fn find(what: &'static str, words: &[OsString], search: Option<&OsStr>) -> Result<Self, CommandError> {
         let (name, args) =
             words.split_first().map_or((OsStr::new(""), &[][..]), |(name, rest)| (name.as_os_str(), rest));
         let hidden = redaction_reason(&name.to_string_lossy());

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 ///
 /// The list excludes SIGTERM and SIGINT, which stop the wrapper; SIGPIPE, SIGTTIN and SIGTTOU, which concern the
 /// wrapper's own IO; SIGCHLD; and the signals that report a crash of the wrapper.
-pub const FORWARDED: [Signal; 13] = [
+pub(super) const FORWARDED: [Signal; 13] = [
     Signal::HUP,
     Signal::QUIT,
     Signal::ABORT,

@@ -25,7 +25,7 @@ pub(super) fn is_ignored(status: &str, signal: i32) -> bool {
 
 /// The state that this process inherited, saved before the process changes it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Inherited {
+pub(crate) struct Inherited {
     ignored: Mask,
     blocked: Mask,
     /// The soft `RLIMIT_NOFILE`, or `None` if unlimited.
@@ -35,7 +35,7 @@ pub struct Inherited {
 impl Inherited {
     /// Reads the current state. Must be called on the main thread, before any signal handler is installed.
     #[must_use]
-    pub fn read() -> Self {
+    pub(crate) fn read() -> Self {
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
         let mask = |name| mask(&status, name).unwrap_or_default();
         let open_files = getrlimit(Resource::Nofile).current;
@@ -44,7 +44,7 @@ impl Inherited {
 
     /// Returns true if the signal was ignored at startup, and must therefore stay ignored.
     #[must_use]
-    pub fn ignores(&self, signal: i32) -> bool {
+    pub(crate) fn ignores(&self, signal: i32) -> bool {
         has(self.ignored, signal)
     }
 
@@ -52,7 +52,7 @@ impl Inherited {
     ///
     /// # Errors
     /// Fails if the limit or the mask cannot be set.
-    pub fn restore(&self) -> io::Result<()> {
+    pub(crate) fn restore(&self) -> io::Result<()> {
         let maximum = getrlimit(Resource::Nofile).maximum;
         setrlimit(Resource::Nofile, Rlimit { current: self.open_files, maximum })?;
         let blocked: SigSet = Named::iterator().filter(|signal| has(self.blocked, *signal as i32)).collect();
@@ -64,7 +64,7 @@ impl Inherited {
 ///
 /// # Errors
 /// Fails if `pthread_sigmask` fails, which it does not for a valid mask.
-pub fn unblock_signals() -> io::Result<()> {
+pub(crate) fn unblock_signals() -> io::Result<()> {
     Ok(SigSet::empty().thread_set_mask()?)
 }
 

@@ -16,7 +16,7 @@ static RESTARTS_FROM: AtomicU64 = AtomicU64::new(u64::MAX);
 
 /// Installs a panic hook that calls `kill` and exits with [`ExitCode::Failed`], because the other threads must not
 /// continue without the one that panicked. The default hook is not called, because it can block on stderr.
-pub fn end_on_panic(kill: impl Fn() + Send + Sync + 'static) {
+pub(crate) fn end_on_panic(kill: impl Fn() + Send + Sync + 'static) {
     panic::set_hook(Box::new(move |info| {
         kill();
         let restarts = RESTARTS_FROM.load(Ordering::SeqCst) <= clock::now().as_micros();
@@ -32,6 +32,6 @@ pub fn end_on_panic(kill: impl Fn() + Send + Sync + 'static) {
 
 /// Makes a panic at or after `from` re-execute the process instead of exiting, which avoids a container restart. `None`
 /// disables this.
-pub fn restart_on_panic(from: Option<Moment>) {
+pub(crate) fn restart_on_panic(from: Option<Moment>) {
     RESTARTS_FROM.store(from.map_or(u64::MAX, Moment::as_micros), Ordering::SeqCst);
 }

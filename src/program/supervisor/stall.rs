@@ -9,9 +9,9 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 use tracing::{error, info};
 
-use crate::backoff::sleep;
 use crate::clock::millis;
 use crate::driver::requests::Requests;
+use crate::util::backoff::sleep;
 use redleader_core::event::StepDown;
 use redleader_core::request::Request;
 
@@ -20,7 +20,7 @@ use redleader_core::request::Request;
 const INTERVALS: u32 = 10;
 
 /// Watches the thread of `wrapper` until the process exits. Must run on the election's thread.
-pub async fn step_down_if_stalled(wrapper: Handle, requests: Requests, ttl: Duration) {
+pub(crate) async fn step_down_if_stalled(wrapper: Handle, requests: Requests, ttl: Duration) {
     let interval = ttl / INTERVALS;
     loop {
         sleep(interval).await;

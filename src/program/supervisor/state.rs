@@ -6,7 +6,7 @@ use crate::clock::Moment;
 
 /// The state of the running work. Only the wrapper's thread accesses it.
 #[derive(Debug, Default)]
-pub struct WorkState {
+pub(crate) struct WorkState {
     /// The PID of CMD while it runs.
     pub(super) main: Cell<Option<i32>>,
     /// The last time that CMD received a signal that it may treat as a stop request.

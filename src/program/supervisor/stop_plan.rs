@@ -8,7 +8,7 @@ use redleader_core::timing::{Short, Timing};
 
 /// The times at which a child is stopped and killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StopTimes {
+pub(crate) struct StopTimes {
     /// The time of the stop signal.
     pub stop_at: Moment,
     /// The time of SIGKILL for the child, its process group and all its descendants.
@@ -21,7 +21,7 @@ pub struct StopTimes {
 /// then killed. The second half is a reserve for an overloaded host, and `--on-stepped-down` may use half of that
 /// reserve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StopPlan {
+pub(crate) struct StopPlan {
     grace: Duration,
     stop_timeout: Duration,
     hook_timeout: Duration,
@@ -36,7 +36,7 @@ impl StopPlan {
     /// Creates the plan for `timing`. `hook_timeout` defaults to half the grace period. `rest` is the shutdown time
     /// without CMD and hooks.
     #[must_use]
-    pub fn new(timing: &Timing, hook_timeout: Option<Duration>, rest: Duration) -> Self {
+    pub(crate) fn new(timing: &Timing, hook_timeout: Option<Duration>, rest: Duration) -> Self {
         let hook_timeout = hook_timeout.unwrap_or(timing.grace() / 2);
         Self {
             grace: timing.grace(),
@@ -49,20 +49,20 @@ impl StopPlan {
 
     /// Gives `--on-elected` at least this time.
     #[must_use]
-    pub fn with_elected_timeout(self, timeout: Duration) -> Self {
+    pub(crate) fn with_elected_timeout(self, timeout: Duration) -> Self {
         Self { elected_timeout: self.elected_timeout.max(timeout), ..self }
     }
 
     /// Returns the stop times of CMD.
     #[must_use]
-    pub fn main(&self, deadline: Moment) -> StopTimes {
+    pub(crate) fn main(&self, deadline: Moment) -> StopTimes {
         StopTimes { stop_at: deadline - self.grace, kill_at: deadline - self.grace / 2 }
     }
 
     /// Returns the stop times of an `--on-elected` hook that started at `began`. They are never later than those of
     /// CMD.
     #[must_use]
-    pub fn elected(&self, deadline: Moment, began: Moment) -> StopTimes {
+    pub(crate) fn elected(&self, deadline: Moment, began: Moment) -> StopTimes {
         let StopTimes { stop_at, kill_at } = self.main(deadline);
         let limit = began + self.elected_timeout;
         StopTimes { stop_at: stop_at.min(limit), kill_at: kill_at.min(limit) }
@@ -71,46 +71,46 @@ impl StopPlan {
     /// Returns the stop times of an `--on-stepped-down` hook that started at `began`. CMD is dead by then, so the hook
     /// may use nearly all of the remaining time.
     #[must_use]
-    pub fn stepped_down(&self, deadline: Moment, began: Moment) -> StopTimes {
+    pub(crate) fn stepped_down(&self, deadline: Moment, began: Moment) -> StopTimes {
         let end = (deadline - self.grace / 4).min(began + self.hook_timeout);
         StopTimes { stop_at: end, kill_at: end }
     }
 
     /// Returns the time by which the watchdog may miss a SIGKILL before it counts as hung.
     #[must_use]
-    pub fn slack(&self) -> Duration {
+    pub(crate) fn slack(&self) -> Duration {
         self.grace / 8
     }
 
     /// Returns the time within which the watchdog must acknowledge an order before it counts as hung. A false alarm
     /// kills CMD, so this allows for an overloaded host. The deadline is enforced independently of this timeout.
     #[must_use]
-    pub fn order_timeout(&self) -> Duration {
+    pub(crate) fn order_timeout(&self) -> Duration {
         self.grace.max(Duration::from_secs(1))
     }
 
     /// Returns the same limit for a watchdog that has not reported yet. Three programs have to be loaded first, which
     /// takes far longer on an overloaded host.
     #[must_use]
-    pub fn start_timeout(&self) -> Duration {
+    pub(crate) fn start_timeout(&self) -> Duration {
         self.order_timeout() * 10
     }
 
     /// Returns the time that CMD has to exit in a voluntary step-down, provided that extends keep succeeding.
     #[must_use]
-    pub const fn stop_timeout(&self) -> Duration {
+    pub(crate) const fn stop_timeout(&self) -> Duration {
         self.stop_timeout
     }
 
     /// Returns the timeout of a hook.
     #[must_use]
-    pub const fn hook_timeout(&self) -> Duration {
+    pub(crate) const fn hook_timeout(&self) -> Duration {
         self.hook_timeout
     }
 
     /// Returns the maximum time from SIGTERM to exit. The pod's `terminationGracePeriodSeconds` must exceed it.
     #[must_use]
-    pub fn max_shutdown(&self) -> Duration {
+    pub(crate) fn max_shutdown(&self) -> Duration {
         self.stop_timeout + self.slack() + self.hook_timeout + self.rest
     }
 }

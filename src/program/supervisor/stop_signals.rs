@@ -14,8 +14,8 @@ use super::forward::FORWARDED;
 use super::inherited::Inherited;
 use super::state::WorkState;
 use super::suspension::is_job;
-use crate::backoff::sleep;
 use crate::clock;
+use crate::util::backoff::sleep;
 
 /// The signals that always stop a replica. 37 is SIGRTMIN+3 as glibc and container runtimes number it.
 pub(super) const ALWAYS: [(&str, i32); 3] =
@@ -36,7 +36,7 @@ const HANGUP_DELAY: Duration = Duration::from_millis(250);
 
 /// The handlers for all signals that may stop the process.
 #[derive(Debug)]
-pub struct StopSignals {
+pub(crate) struct StopSignals {
     handled: Vec<(&'static str, i32, SignalStream)>,
     stop_signal: Signal,
     had_terminal: bool,
@@ -48,7 +48,7 @@ impl StopSignals {
     ///
     /// # Errors
     /// Fails if a handler cannot be installed.
-    pub fn listen(inherited: &Inherited, stop_signal: Signal, has_proxy: bool) -> io::Result<Self> {
+    pub(crate) fn listen(inherited: &Inherited, stop_signal: Signal, has_proxy: bool) -> io::Result<Self> {
         if inherited.ignores(Signal::TERM.as_raw()) {
             let reason = "it was already ignored when this process started, as after `trap '' TERM`";
             warn!(reason, "SIGTERM is ignored: only `resign` and SIGKILL end a leadership");
@@ -64,7 +64,7 @@ impl StopSignals {
     }
 
     /// Waits until the process is asked to stop, and returns the signal's name.
-    pub async fn received(&mut self, work: &WorkState) -> &'static str {
+    pub(crate) async fn received(&mut self, work: &WorkState) -> &'static str {
         loop {
             let (name, number) = self.next().await;
             if !self.means_stop(number).await {

@@ -26,13 +26,13 @@ const REPEAT: Duration = Duration::from_secs(1);
 
 /// Returns true if this process has a controlling terminal. Without one, SIGTSTP is forwarded to the child.
 #[must_use]
-pub fn is_job() -> bool {
+pub(crate) fn is_job() -> bool {
     File::open("/dev/tty").is_ok()
 }
 
 /// The SIGTSTP handler, which hands over leadership and then suspends this process.
 #[derive(Debug)]
-pub struct Suspension {
+pub(crate) struct Suspension {
     signal_stream: SignalStream,
     timer: BootTimer,
     watch: Watch,
@@ -44,7 +44,7 @@ impl Suspension {
     ///
     /// # Errors
     /// Fails if the handler or a timer cannot be set up.
-    pub fn listen(watch: Watch, requests: Requests) -> io::Result<Self> {
+    pub(crate) fn listen(watch: Watch, requests: Requests) -> io::Result<Self> {
         let signal_stream = signal(SignalKind::from_raw(Signal::TSTP.as_raw()))?;
         Ok(Self { signal_stream, timer: BootTimer::new()?, watch, requests })
     }
@@ -55,7 +55,7 @@ impl Suspension {
     ///
     /// # Errors
     /// Fails if the timer fails or SIGSTOP cannot be sent.
-    pub async fn run(mut self, release: Duration, limit: Duration) -> io::Result<()> {
+    pub(crate) async fn run(mut self, release: Duration, limit: Duration) -> io::Result<()> {
         while self.signal_stream.recv().await.is_some() {
             if !descendants::has_job_control() {
                 // The first process of a container or terminal session has no shell that could continue it.

@@ -25,7 +25,6 @@ use super::policy::{OnExit, OnLost, Work};
 use super::state::WorkState;
 use super::stop_plan::{StopPlan, StopTimes};
 use super::suspension::is_job;
-use crate::backoff::Backoff;
 use crate::clock::{self, BootTimer, Moment, millis};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
@@ -34,6 +33,7 @@ use crate::program::cli::Environment;
 use crate::program::output::exit::ExitCode;
 use crate::program::output::log::LogSettings;
 use crate::program::proxy::{AppWork, GateSwitch};
+use crate::util::backoff::Backoff;
 use redleader_core::event::StepDown;
 use redleader_core::name::Identity;
 use redleader_core::reply::Token;
@@ -52,7 +52,7 @@ const MAX_RESTARTS: u32 = 3;
 
 /// The wrapper's configuration: the commands to run while leading, and the way to stop them.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub(crate) struct Plan {
     /// The commands and policies from the command line.
     pub work: Work,
     /// The resolved CMD and hooks.
@@ -79,7 +79,7 @@ pub struct Plan {
 
 /// The task that carries out a [`Plan`] in each leadership.
 #[derive(Debug)]
-pub struct Wrapper {
+pub(crate) struct Wrapper {
     plan: Plan,
     watch: Watch,
     /// True if the election has ended, so that `watch` gets no more updates.
@@ -183,7 +183,7 @@ impl Wrapper {
     ///
     /// # Errors
     /// Fails if a signal handler or timer cannot be set up, or if this process cannot become a subreaper.
-    pub fn new(
+    pub(crate) fn new(
         plan: Plan,
         watch: Watch,
         requests: Requests,
@@ -232,7 +232,7 @@ impl Wrapper {
     ///
     /// # Errors
     /// Fails if a timer fails, or if this process is PID 1 and must exit because it may not kill a descendant.
-    pub async fn run(mut self) -> io::Result<u8> {
+    pub(crate) async fn run(mut self) -> io::Result<u8> {
         loop {
             let code = match self.next_leadership().await? {
                 ControlFlow::Continue(token) => self.lead(token).await?,

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use redleader::backend::redis::script::Scripts;
-use redleader::backend::redis::url::NodeUrl;
+use redleader::internals::backend::NodeUrl;
+use redleader::internals::backend::script::Scripts;
 use redleader_core::name::{LockName, Owner};
 use redleader_core::reply::{Claim, Ended, Operation};
 use serde::Deserialize;

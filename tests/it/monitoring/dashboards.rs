@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use redleader::metrics::DEFINITIONS;
+use redleader::internals::metrics::DEFINITIONS;
 use serde_json::Value as Json;
 
 use crate::monitoring::prometheus_rules::alerts;

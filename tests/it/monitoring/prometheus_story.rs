@@ -13,7 +13,8 @@ mod week;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use redleader::{clock, wall_clock};
+use redleader::clock;
+use redleader::internals::wall_clock;
 use serde_json::Value as Json;
 
 use crate::monitoring::dashboards::{FLEET, OVERVIEW, RULES, TARGET_LABELS, expanded, list};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use redleader::backend::redis::node::{NodeSettings, Password, TlsFiles};
-use redleader::backend::redis::url::{NodeUrl, Secret};
+use redleader::internals::backend::{NodeSettings, Password, TlsFiles};
+use redleader::internals::backend::{NodeUrl, Secret};
 use redleader_core::reply::{Kind, NodeEvent, Outcome, RunId, Verdict};
 
 use crate::lock_client::{LockClient, acquire, lock_check, settings};

@@ -136,7 +136,7 @@ fn rule_2_where_scripts_may_not_call_info_the_connections_own_run_id_is_used() {
     on_every_voter(|b| {
         let info = b.server.cli(&["INFO", "server"]).text();
         let run = info.lines().find_map(|line| line.strip_prefix("run_id:")).unwrap().to_owned();
-        let scripts = redleader::backend::redis::script::Scripts::new(
+        let scripts = redleader::internals::backend::script::Scripts::new(
             &redleader_core::name::LockName::parse(LOCK).unwrap(),
             [patient(&b.server.url()).url].iter(),
         );

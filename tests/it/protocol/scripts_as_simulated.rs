@@ -8,7 +8,7 @@ use proptest::collection::vec;
 use proptest::prelude::{Just, Strategy};
 use proptest::prop_oneof;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, TestRng, TestRunner};
-use redleader::backend::redis::script::{self, Scripts};
+use redleader::internals::backend::script::{self, Scripts};
 use redleader_core::name::{LockName, Owner};
 use redleader_core::reply::{Answer, Claim, Ended, Kind, Operation, Outcome, RunId, Successor};
 

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use clap::CommandFactory as _;
 
-use redleader::program::cli::Cli;
+use redleader::internals::cli::Cli;
 use test_support::{BRIEF, Output, binary, redleader, run};
 
 fn command_line(words: &str) -> Output {

@@ -15,7 +15,7 @@ use redleader_core::reply::Kind;
 ///
 /// # Errors
 /// Fails if the node is unreachable within its connect timeout, or rejects the command.
-pub async fn erase(settings: &NodeSettings, lock: &LockName) -> Result<(), Failure> {
+pub(crate) async fn erase(settings: &NodeSettings, lock: &LockName) -> Result<(), Failure> {
     let budget = Budget::new(settings.connect_timeout);
     let mut wire = connect(settings).await?;
     let keys = [lock.as_str(), &lock.state_key()];

@@ -133,7 +133,7 @@ pub(super) async fn handshake(wire: &mut Wire, settings: &NodeSettings, scripts:
 
 /// The result of a handshake. Replicas and `doctor` both use it to decide if a server can vote.
 #[derive(Clone, Debug, Default)]
-pub struct Profile {
+pub(crate) struct Profile {
     /// Every reason why the server cannot vote, the most precise one first.
     pub faults: Vec<Failure>,
     /// True if scripts may call INFO; `None` if scripts do not run.
@@ -208,7 +208,7 @@ impl Profile {
 
     /// Returns the INFO sections that the server sent.
     #[must_use]
-    pub fn info(&self) -> Info<'_> {
+    pub(crate) fn info(&self) -> Info<'_> {
         Info(&self.info)
     }
 
@@ -288,7 +288,7 @@ fn run_fault(info: &Info<'_>, again: &Info<'_>, in_script: &str) -> Option<Failu
 }
 
 /// The `key:value` lines of INFO. The first line with a key wins, because some proxies always return all sections.
-pub struct Info<'a>(pub(super) &'a str);
+pub(crate) struct Info<'a>(pub(super) &'a str);
 
 impl<'a> Info<'a> {
     pub(super) fn get(&self, key: &str) -> Option<&'a str> {
@@ -296,23 +296,23 @@ impl<'a> Info<'a> {
     }
 
     /// Returns a value, or an empty string if it is missing.
-    pub fn text(&self, key: &str) -> &'a str {
+    pub(crate) fn text(&self, key: &str) -> &'a str {
         self.get(key).unwrap_or_default()
     }
 
     /// Returns a value as an integer, or 0 if it is missing.
-    pub fn number(&self, key: &str) -> u64 {
+    pub(crate) fn number(&self, key: &str) -> u64 {
         self.text(key).parse().unwrap_or(0)
     }
 
     /// Returns the server version if it is too old for the scripts.
-    pub fn old_version(&self) -> Option<&'a str> {
+    pub(crate) fn old_version(&self) -> Option<&'a str> {
         let version = self.get("redis_version")?;
         (version.split('.').next()?.parse::<u32>().ok()? < 5).then_some(version)
     }
 
     /// Returns true if the server has a memory limit and a policy that may evict the lock's keys.
-    pub fn evicts(&self) -> bool {
+    pub(crate) fn evicts(&self) -> bool {
         self.get("maxmemory").is_some_and(|limit| limit != "0")
             && self.get("maxmemory_policy").is_some_and(|policy| policy != "noeviction")
     }

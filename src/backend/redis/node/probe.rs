@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use crate::backend::redis::error::{self, Failure};
 use crate::backend::redis::node::dial::{Budget, Reached, dial};
 use crate::backend::redis::node::handshake::batch::{Batch, accepted, call, text, unanswered};
-pub use crate::backend::redis::node::handshake::{Info, Profile};
+pub(crate) use crate::backend::redis::node::handshake::{Info, Profile};
 use crate::backend::redis::node::handshake::{Server, connect};
 use crate::backend::redis::node::resolver::Resolver;
 use crate::backend::redis::node::settings::NodeSettings;
@@ -21,7 +21,7 @@ use redleader_core::reply::{Answer, Cause, Kind, Operation, Outcome};
 
 /// The results of probing a node.
 #[derive(Clone, Debug)]
-pub struct Facts {
+pub(crate) struct Facts {
     /// The address that answered; `None` for a unix socket.
     pub address: Option<IpAddr>,
     /// The ACL user of the connection.
@@ -34,7 +34,7 @@ pub struct Facts {
 
 /// The lock on a node, and the user's ACL permissions for it.
 #[derive(Clone, Debug)]
-pub struct LockFacts {
+pub(crate) struct LockFacts {
     /// The reply to an `observe` request.
     pub seen: Result<Answer, Failure>,
     /// The lock's state.
@@ -55,7 +55,7 @@ pub struct LockFacts {
 
 /// Fields of a lock's state; empty or 0 if they are missing.
 #[derive(Clone, Debug, Default)]
-pub struct LockState {
+pub(crate) struct LockState {
     /// The `run_id` in the marker.
     pub run: String,
     /// Creation time of the marker, in milliseconds on the node's clock.
@@ -68,7 +68,7 @@ pub struct LockState {
 
 /// One reading of a node's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Reading {
+pub(crate) struct Reading {
     /// The local time before the request was written.
     pub sent: Moment,
     /// The local time after the reply was read.
@@ -85,7 +85,7 @@ struct TimedReply {
 }
 
 /// A connection for the queries of `doctor`.
-pub struct Probe {
+pub(crate) struct Probe {
     wire: Wire,
     settings: NodeSettings,
     waits: Vec<Duration>,
@@ -96,7 +96,7 @@ impl Probe {
     ///
     /// # Errors
     /// Fails if the node is unreachable or rejects the credentials.
-    pub async fn open(
+    pub(crate) async fn open(
         settings: &NodeSettings,
         scripts: &Scripts,
         quarantine: Duration,
@@ -133,7 +133,7 @@ impl Probe {
     ///
     /// # Errors
     /// Fails if the reply is invalid, the connection breaks, or the node has stopped answering.
-    pub async fn read_clock(&mut self) -> Result<Option<Reading>, Failure> {
+    pub(crate) async fn read_clock(&mut self) -> Result<Option<Reading>, Failure> {
         let Some(TimedReply { value, sent, received }) = self.call_if_allowed("TIME", &[]).await? else {
             return Ok(None);
         };
@@ -148,13 +148,13 @@ impl Probe {
     ///
     /// # Errors
     /// Fails if the connection breaks, or the node has stopped answering.
-    pub async fn may_subscribe(&mut self, channel: &str) -> Result<bool, Failure> {
+    pub(crate) async fn may_subscribe(&mut self, channel: &str) -> Result<bool, Failure> {
         Ok(self.call_if_allowed("SUBSCRIBE", &[channel]).await?.is_some())
     }
 
     /// Closes the connection, and returns the time that each request since [`Self::open`] has waited for a reply.
     #[must_use]
-    pub fn close(self) -> Vec<Duration> {
+    pub(crate) fn close(self) -> Vec<Duration> {
         self.waits
     }
 
@@ -191,7 +191,7 @@ impl Probe {
 
 /// Returns the reason why a reachable node would reject an acquire: a lack of ACL permissions, memory, Redis replicas
 /// or disk space.
-pub async fn rejection(settings: &NodeSettings, scripts: &Scripts) -> Option<Kind> {
+pub(crate) async fn rejection(settings: &NodeSettings, scripts: &Scripts) -> Option<Kind> {
     let mut wire = connect(settings).await.ok()?;
     let mut batch = Batch::default();
     batch.add_script(&scripts.permission_probe());
@@ -202,7 +202,7 @@ pub async fn rejection(settings: &NodeSettings, scripts: &Scripts) -> Option<Kin
 }
 
 /// Queries other uses of the node. Opens a separate connection, because a proxy may disconnect on these commands.
-pub async fn usage(settings: &NodeSettings, scripts: &Scripts) -> Usage {
+pub(crate) async fn usage(settings: &NodeSettings, scripts: &Scripts) -> Usage {
     let mut usage = Usage::default();
     let connected = connect(settings).await;
     if let Some(lock) = scripts.lock()
@@ -220,7 +220,7 @@ pub async fn usage(settings: &NodeSettings, scripts: &Scripts) -> Usage {
 ///
 /// # Errors
 /// Fails if the node does not answer, or does not allow PUBSUB.
-pub async fn subscribers(settings: &NodeSettings, channel: &str) -> Result<i64, Failure> {
+pub(crate) async fn subscribers(settings: &NodeSettings, channel: &str) -> Result<i64, Failure> {
     let mut wire = connect(settings).await?;
     let args = ["NUMSUB", channel];
     let asked = call(&mut wire, "PUBSUB", &args);

@@ -36,7 +36,7 @@ pub(crate) type ErrorDetail = Option<Arc<Failure>>;
 
 /// An event from the backend.
 #[derive(Debug)]
-pub enum ClientEvent {
+pub(crate) enum ClientEvent {
     /// The reply to a request of this lock.
     Reply(LockId, Reply, ErrorDetail),
     /// A reply for a plain lock.
@@ -51,7 +51,7 @@ pub enum ClientEvent {
 
 /// A reply, and its receiver.
 #[derive(Debug)]
-pub struct PlainReply {
+pub(crate) struct PlainReply {
     pub(super) listener: Arc<dyn Listen>,
     pub(super) reply: Reply,
 }

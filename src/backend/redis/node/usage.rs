@@ -12,7 +12,7 @@ use redleader_core::name::{LockName, Owner};
 
 /// Server state outside the lock's keys that can affect the lock.
 #[derive(Clone, Debug, Default)]
-pub struct Usage {
+pub(crate) struct Usage {
     /// True if SWAPDB was used since the server's statistics were reset.
     pub has_swapped: bool,
     /// Another database in which a replica holds a lock of the same name.

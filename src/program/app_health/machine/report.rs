@@ -2,9 +2,9 @@
 
 use super::liveness::Liveness;
 use super::{HealthMachine, Phase, ReplicaState};
-use crate::app_fault::AppFault;
 use crate::clock::Moment;
 use crate::program::proxy::{AppState, Startup};
+use crate::replica::app_fault::AppFault;
 
 impl HealthMachine {
     /// Returns the state for the gate, or `None` if the gate has no use for one.

@@ -1,10 +1,10 @@
 //! The input of the state machine.
 
-use crate::app_fault::AppFault;
 use crate::clock::Moment;
 use crate::program::app_health::readiness::{AppCondition, Finding};
 use crate::program::auto_handover::rules::{Rules, Standbys};
 use crate::program::kubernetes::{Exclusion, Membership, Publication};
+use crate::replica::app_fault::AppFault;
 use redleader_core::leadership::Leadership;
 use redleader_core::name::Identity;
 use redleader_core::reply::Token;

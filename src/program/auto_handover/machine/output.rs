@@ -1,8 +1,8 @@
 //! The output of the state machine.
 
-use crate::app_fault::AppFault;
-use crate::backend::redis::replica_info::Reachability;
 use crate::metrics::HandoverCause;
+use crate::replica::app_fault::AppFault;
+use crate::replica::replica_info::Reachability;
 use redleader_core::name::Identity;
 
 /// The reason for a handover.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::output::HandoverEvent;
-use crate::backend::redis::replica_info::ReplicaInfo;
 use crate::clock::Moment;
+use crate::replica::replica_info::ReplicaInfo;
 
 /// The range of the time for which a revision is skipped after it has not taken the lock.
 const MIN_PAUSE: Duration = Duration::from_mins(1);

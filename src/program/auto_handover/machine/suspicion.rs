@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::input::{Holder, Situation};
-use crate::app_fault::AppFault;
 use crate::clock::Moment;
 use crate::program::auto_handover::rules::Rules;
+use crate::replica::app_fault::AppFault;
 
 /// The time for which a suspect in the Service must have led. It equals a suspect's usual wait, so a fault that
 /// follows the traffic moves the lock no more often than one that stays.

@@ -9,8 +9,8 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::backoff::sleep;
 use crate::program::http::{self, client};
+use crate::util::backoff::sleep;
 
 /// The time that the server works on each request.
 const WORK: Duration = Duration::from_millis(5);

@@ -15,7 +15,7 @@ pub(super) struct FreePorts(Cycle<Range<u16>>);
 impl FreePorts {
     /// Starts at a random port, so that concurrent demos rarely collide.
     pub(super) fn new() -> io::Result<Self> {
-        let start = usize::from(u16::from_ne_bytes(crate::random::bytes()?)) % PORTS.len();
+        let start = usize::from(u16::from_ne_bytes(crate::util::random::bytes()?)) % PORTS.len();
         let mut ports = PORTS.cycle();
         ports.nth(start);
         Ok(Self(ports))

@@ -305,6 +305,6 @@ impl Server {
 }
 
 fn random_hex() -> Result<String, DemoError> {
-    let bytes = crate::random::bytes::<16>().map_err(DemoError::io("cannot get random numbers"))?;
+    let bytes = crate::util::random::bytes::<16>().map_err(DemoError::io("cannot get random numbers"))?;
     Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }

@@ -7,12 +7,12 @@ use super::error::DemoError;
 use super::load::Load;
 use super::processes::{Election, Processes};
 use super::screen::Screen;
-use crate::backoff::sleep;
 use crate::clock::{self, Moment};
 use crate::program::commands::control;
 use crate::program::commands::observe::{Observation, seconds};
 use crate::program::commands::query::LockReader;
 use crate::program::http::Report;
+use crate::util::backoff::sleep;
 use redleader_core::name::Owner;
 use redleader_core::timing::Timing;
 

@@ -1,11 +1,11 @@
 //! The checks that the replicas' apps work, and that the proxy can reach the leader's.
 
-use crate::app_fault::AppFault;
 use crate::program::commands::doctor::finding::{Finding, Problem};
 use crate::program::commands::observe::Holder;
 use crate::program::http::ReplicaFault;
 use crate::program::proxy::Settings;
 use crate::program::proxy::greeting::{self, PeerError};
+use crate::replica::app_fault::AppFault;
 
 /// Reports the faults of the leader's app and of the other `replicas`, and checks the ports in `settings`.
 pub(super) async fn check(

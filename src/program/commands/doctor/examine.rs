@@ -7,10 +7,10 @@ use crate::backend::redis::node::NodeSettings;
 use crate::backend::redis::node::probe::{Facts, Info, Probe, Reading, subscribers, usage};
 use crate::backend::redis::node::usage::Usage;
 use crate::backend::redis::script::Scripts;
-use crate::backoff::sleep;
 use crate::clock::now;
 use crate::program::commands::doctor::clock::Clock;
 use crate::program::config::Target;
+use crate::util::backoff::sleep;
 
 /// The data collected from one Redis node.
 pub(super) struct ExaminedNode {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::successor::{End, MAX_PAUSE, MIN_PAUSE};
-use crate::backoff::{Backoff, sleep};
 use crate::clock::{self, Moment};
 use crate::program::commands::control::{self, Serving};
 use crate::program::http::{ControlAddress, Report};
+use crate::util::backoff::{Backoff, sleep};
 
 /// The time for which a successor without the proxy must lead without a fault, because nothing else may show that its
 /// CMD serves.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::backoff::{Backoff, sleep};
 use crate::clock;
 use crate::program::commands::control;
 use crate::program::http::{ControlAddress, Report};
+use crate::util::backoff::{Backoff, sleep};
 use redleader_core::leadership::State;
 
 /// The total wait without `--timeout`: the default `--stop-timeout` plus [`MAX_VACANCY`].

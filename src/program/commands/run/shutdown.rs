@@ -13,7 +13,6 @@ use super::error::RunError;
 use super::listeners::Listeners;
 use super::reporting::Reporting;
 use crate::backend::redis::node::subscription::callee::ElectionNodes;
-use crate::backoff::sleep;
 use crate::clock::millis;
 use crate::driver::watch::{End, Watch};
 use crate::program::app_health::termination::PodTermination;
@@ -22,6 +21,7 @@ use crate::program::http::Endpoints;
 use crate::program::output::exit::ExitCode;
 use crate::program::proxy::Proxy;
 use crate::program::supervisor::{StopSignals, WorkState, Wrapper, restart_on_panic};
+use crate::util::backoff::sleep;
 use redleader_core::request::Request;
 
 /// The components that run until the process exits.

@@ -7,7 +7,6 @@ use std::time::Duration;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::leadership::{Leadership, NodeView, Vote};
 
-use crate::app_fault::AppFault;
 use crate::clock::Moment;
 use crate::driver::description::not_campaigning;
 use crate::driver::history::Change;
@@ -15,6 +14,7 @@ use crate::metrics::proxy::{Outcome, ProxyMetrics};
 use crate::program::http::endpoints::Endpoints;
 use crate::program::http::report::stamp;
 use crate::program::output::lines::{MAX_BYTES, line};
+use crate::replica::app_fault::AppFault;
 
 /// The time for which a standby still shows a holder whose key was due to expire. It checks the lock only then, and
 /// usually finds that the key was extended.

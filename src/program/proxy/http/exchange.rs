@@ -13,11 +13,11 @@ use hyper::Method;
 use super::body::{BodyEnd, Progress};
 use super::outgoing::Outgoing;
 use super::wire::Wire;
-use crate::backoff::sleep;
 use crate::clock;
 use crate::program::proxy::admission::WORK_LIMIT;
 use crate::program::proxy::delivery::{self, Output};
 use crate::program::proxy::upstream::Cut;
+use crate::util::backoff::sleep;
 
 /// The time for which a request continues after its client has left.
 const ABANDONED_LIMIT: Duration = Duration::from_mins(5);

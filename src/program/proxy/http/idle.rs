@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::limits::HEAD_LIMIT;
 use super::wire::Wire;
-use crate::backoff::sleep;
 use crate::clock::{self, Moment};
 use crate::program::proxy::delivery::{self, Output};
 use crate::program::proxy::group::Phase;
 use crate::program::proxy::router::Router;
 use crate::program::proxy::socket::Socket;
+use crate::util::backoff::sleep;
 
 /// The timeout of an idle connection. It exceeds those of clients and load balancers, so that they close first.
 const IDLE_LIMIT: Duration = Duration::from_hours(1);

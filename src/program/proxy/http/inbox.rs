@@ -109,7 +109,7 @@ mod tests {
         tokio::select! {
             // The timer comes first, because its own wake-up would deliver the request too.
             biased;
-            () = crate::backoff::sleep(Duration::from_secs(20)) => panic!("the session was not woken"),
+            () = crate::util::backoff::sleep(Duration::from_secs(20)) => panic!("the session was not woken"),
             received = inbox.deliver_during(both) => assert!(received.is_some()),
         }
     }

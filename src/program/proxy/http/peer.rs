@@ -21,7 +21,6 @@ use super::kept::{self, Kept, KeptUntil};
 use super::limits::HEAD_LIMIT;
 use super::outgoing::Outgoing;
 use super::wire::Wire;
-use crate::backoff::sleep;
 use crate::clock;
 use crate::program::proxy::admission::{Admission, WORK_LIMIT};
 use crate::program::proxy::failure::{Cause, Failure, describe};
@@ -31,6 +30,7 @@ use crate::program::proxy::router::Router;
 use crate::program::proxy::settings::{Port, Protocol};
 use crate::program::proxy::status::Status;
 use crate::program::proxy::upstream::Upstream;
+use crate::util::backoff::sleep;
 use redleader_core::reply::Token;
 
 /// The status that admits a request.

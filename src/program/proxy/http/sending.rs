@@ -14,12 +14,12 @@ use super::headers;
 use super::outgoing::{History, Outgoing};
 use super::source::Source;
 use super::wire::Wire;
-use crate::backoff::{Backoff, sleep};
 use crate::clock;
 use crate::program::proxy::admission::Route;
 use crate::program::proxy::failure::{Cause, Failure, describe};
 use crate::program::proxy::router::{MAX_PAUSE, MIN_PAUSE, Router};
 use crate::program::proxy::settings::{Port, Protocol};
+use crate::util::backoff::{Backoff, sleep};
 
 /// The head of the response to a request that was sent, or the reason why there is none.
 pub(super) type Head = Result<Response<Incoming>, Interruption>;

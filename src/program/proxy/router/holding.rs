@@ -9,7 +9,6 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::{MIN_PAUSE, Router};
-use crate::backoff::{Backoff, sleep};
 use crate::clock::{self, Moment};
 use crate::program::proxy::failure::{Cause, Failure};
 use crate::program::proxy::log::Event;
@@ -17,6 +16,7 @@ use crate::program::proxy::queue::{Position, Queue, Turn};
 use crate::program::proxy::settings::{Port, Protocol};
 use crate::program::proxy::socket::Socket;
 use crate::program::proxy::upstream::Upstream;
+use crate::util::backoff::{Backoff, sleep};
 
 /// The longest pause between two probes for the held requests of a port.
 const MAX_PROBE_PAUSE: Duration = Duration::from_millis(50);

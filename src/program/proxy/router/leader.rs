@@ -1,9 +1,9 @@
 //! Follows the election for the proxy: the leader, and the times at which this replica's role has changed.
 
 use super::{Leader, MAX_PAUSE, MIN_PAUSE, Router};
-use crate::backoff::{Backoff, sleep};
 use crate::clock::{self, Moment};
 use crate::program::proxy::greeting::Peer;
+use crate::util::backoff::{Backoff, sleep};
 use redleader_core::leadership::Holder;
 use redleader_core::request::Request;
 

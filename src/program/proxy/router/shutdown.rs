@@ -6,9 +6,9 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::Router;
-use crate::backoff::sleep;
 use crate::clock::{self, millis};
 use crate::program::proxy::group::Phase;
+use crate::util::backoff::sleep;
 
 impl Router {
     /// Stops accepting, closes streams, and waits until the accepted connections have ended.

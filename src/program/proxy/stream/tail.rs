@@ -4,10 +4,10 @@ use std::cell::Cell;
 use std::future::pending;
 use std::time::Duration;
 
-use crate::backoff::sleep;
 use crate::program::proxy::delivery::{self, NotRead, Output};
 use crate::program::proxy::group::{Group, Phase};
 use crate::program::proxy::socket::Socket;
+use crate::util::backoff::sleep;
 
 /// The time for which a stopping replica waits for the close of a client that has been sent everything.
 const LINGER_AT_STOP: Duration = Duration::from_secs(5);

@@ -12,7 +12,6 @@ use rustix::process::getpid;
 use tracing::{debug, error, info, warn};
 
 use super::{ChildOutcome, LeadershipPhase, MAX_PAUSE, PAUSE, Role, Wrapper};
-use crate::backoff::{Backoff, sleep};
 use crate::clock::{self, Moment, millis};
 use crate::program::output::exit::ExitCode;
 use crate::program::supervisor::cgroup::Cgroup;
@@ -22,6 +21,7 @@ use crate::program::supervisor::executable::Program;
 use crate::program::supervisor::message::{PendingRelease, Report, Setup, Status, Urgency};
 use crate::program::supervisor::stop_plan::StopTimes;
 use crate::program::supervisor::terminal::Foreground;
+use crate::util::backoff::{Backoff, sleep};
 use redleader_core::event::StepDown;
 use redleader_core::moment::micros;
 use redleader_core::reply::Token;

@@ -40,7 +40,7 @@ pub fn under_a_network_policy(cluster: &Cluster) {
     });
 
     let manifests = shell.run(&install_monitoring.replace("upgrade --install", "template"));
-    let objects = redleader::program::inject::objects(&manifests).expect("the chart renders YAML");
+    let objects = redleader::internals::inject::objects(&manifests).expect("the chart renders YAML");
     let monitor = objects.iter().find(|object| object["kind"] == "PodMonitor").expect("a PodMonitor");
     assert_eq!(monitor["metadata"]["labels"]["release"], "kube-prometheus-stack");
     let config = scrape_config(cluster, &monitor["spec"], "inject-scrape");

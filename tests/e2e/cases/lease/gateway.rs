@@ -87,7 +87,7 @@ fn listen() -> (TcpListener, u16) {
 fn tls(cluster: &Cluster) -> Arc<ServerConfig> {
     let pki = cluster.root().join("pki");
     let certificate = |name| CertificateDer::from_pem_file(pki.join(name)).expect("a certificate");
-    let provider = Arc::new(redleader::crypto::provider());
+    let provider = Arc::new(redleader::internals::crypto_provider());
     let mut roots = RootCertStore::empty();
     roots.add(certificate("ca.crt")).expect("the CA");
     let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), Arc::clone(&provider));

@@ -66,7 +66,7 @@ pub fn each_is_scraped_once(cluster: &Cluster) {
 
 /// Creates one pod for each workload in the manifest.
 fn create_pods(cluster: &Cluster, manifest: &str, address: &str) {
-    let objects = redleader::program::inject::objects(manifest).expect("the manifest is YAML");
+    let objects = redleader::internals::inject::objects(manifest).expect("the manifest is YAML");
     for workload in objects.iter().filter(|object| object["spec"]["template"].is_object()) {
         create_pod(cluster, workload, address);
     }

@@ -12,8 +12,8 @@ use super::callee::Callee;
 use super::caller::Caller;
 use super::responder::{LIST, LISTED, Topic, pause_after_answer};
 use crate::backend::redis::error::Failure;
-use crate::backend::redis::replica_info::ReplicaInfo;
 use crate::clock;
+use crate::replica::replica_info::ReplicaInfo;
 use redleader_core::name::LockName;
 use redleader_core::reply::Kind;
 

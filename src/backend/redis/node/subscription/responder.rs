@@ -14,8 +14,8 @@ use crate::backend::redis::node::publish::Publisher;
 use crate::backend::redis::node::settings::NodeSettings;
 use crate::backend::redis::node::wire::MAX_VALUE;
 use crate::backend::redis::wakes::Wakes;
-use crate::backoff::sleep;
 use crate::clock::{self, Moment};
+use crate::util::backoff::sleep;
 use redleader_core::reply::Kind;
 
 /// The prefixes of a request for the list of replicas, and of its answer. Both start with `here `, because a standby

@@ -7,7 +7,8 @@ use tokio::time::timeout;
 
 use super::callee::Callee;
 use super::caller::Caller;
-use crate::{clock, random};
+use crate::clock;
+use crate::util::random;
 use redleader_core::name::{Identity, LockName};
 
 /// Time for the replicas to respond on one node.

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::fault::Fault;
 use super::pod::PodFacts;
-use crate::api_code::Code;
 use crate::api_server::failure::Failure;
 use crate::clock::Moment;
 use crate::program::kubernetes::last_reply::LastReply;
+use redleader_core::api_code::Code;
 use redleader_core::reply::Token;
 
 /// The timeout of a request to the API server.

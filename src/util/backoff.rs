@@ -2,30 +2,30 @@
 
 use std::time::Duration;
 
-use crate::random;
+use crate::util::random;
 
 /// A delay that doubles after each try.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Backoff {
+pub(crate) struct Backoff {
     first: Duration,
     next: Duration,
 }
 
 impl Backoff {
     /// Creates a backoff with the initial delay `first`.
-    pub const fn new(first: Duration) -> Self {
+    pub(crate) const fn new(first: Duration) -> Self {
         Self { first, next: first }
     }
 
     /// Returns the next delay, capped at `limit`.
-    pub fn pause(&mut self, limit: Duration) -> Duration {
+    pub(crate) fn pause(&mut self, limit: Duration) -> Duration {
         let pause = self.next;
         self.next = pause.saturating_mul(2);
         pause.min(limit)
     }
 
     /// Returns the next delay after a try that lasted `ran`. A try that outlasted the pending delay resets the backoff.
-    pub fn pause_after(&mut self, ran: Duration, limit: Duration) -> Duration {
+    pub(crate) fn pause_after(&mut self, ran: Duration, limit: Duration) -> Duration {
         if ran >= self.next.min(limit) {
             self.reset();
         }
@@ -33,13 +33,13 @@ impl Backoff {
     }
 
     /// Resets the backoff to its initial delay.
-    pub const fn reset(&mut self) {
+    pub(crate) const fn reset(&mut self) {
         self.next = self.first;
     }
 }
 
 /// Adds jitter: returns a random duration between `least * pause` and `pause`.
-pub fn spread(pause: Duration, least: f64) -> Duration {
+pub(crate) fn spread(pause: Duration, least: f64) -> Duration {
     const STEPS: u32 = 1 << 20;
     let part = random::below(STEPS.into()) as f64 / f64::from(STEPS);
     pause.mul_f64(least + (1.0 - least) * part)
@@ -50,7 +50,7 @@ pub fn spread(pause: Duration, least: f64) -> Duration {
     clippy::disallowed_methods,
     reason = "there is no condition to wait for, and a late retry after a suspend is harmless"
 )]
-pub async fn sleep(pause: Duration) {
+pub(crate) async fn sleep(pause: Duration) {
     tokio::time::sleep(pause).await;
 }
 

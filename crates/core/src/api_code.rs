@@ -1,6 +1,6 @@
 //! The kinds of failed requests to the API server, which the client and the metrics share.
 
-use redleader_core::labels;
+use crate::labels;
 
 labels! {
     /// The kind of a failed request to the API server.

@@ -7,7 +7,7 @@ use crate::clock::{self, Moment};
 /// Converts `moment` to wall-clock time, relative to the current time. If the wall clock is stepped, all converted
 /// times move with it.
 #[must_use]
-pub fn time_of(moment: Moment, now: Moment) -> SystemTime {
+pub(crate) fn time_of(moment: Moment, now: Moment) -> SystemTime {
     #[expect(clippy::disallowed_methods, reason = "the only wall clock read, used for display")]
     let present = SystemTime::now();
     // The subtraction can underflow if the wall clock is near 1970.
@@ -16,7 +16,7 @@ pub fn time_of(moment: Moment, now: Moment) -> SystemTime {
 
 /// Returns the current wall-clock time.
 #[must_use]
-pub fn now() -> SystemTime {
+pub(crate) fn now() -> SystemTime {
     let present = clock::now();
     time_of(present, present)
 }

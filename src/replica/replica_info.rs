@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Debug, Display};
 
-use crate::app_fault::{AppFault, as_field};
+use crate::replica::app_fault::{AppFault, as_field};
 use redleader_core::leadership::State;
 
 /// The state of one replica, as `redleader replicas` lists it.
@@ -77,7 +77,7 @@ fn as_text<S: serde::Serializer>(fault: &Option<AppFault>, serializer: S) -> Res
 }
 
 /// A replica in this process.
-pub trait Describe: Debug + Send + Sync {
+pub(crate) trait Describe: Debug + Send + Sync {
     /// Returns the replica's current state.
     fn describe(&self) -> ReplicaInfo;
 }

@@ -1,0 +1,4 @@
+//! The descriptions that a replica gives of itself and of its app, and their formats between processes.
+
+pub(crate) mod app_fault;
+pub(crate) mod replica_info;
