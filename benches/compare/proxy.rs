@@ -213,7 +213,7 @@ fn version(program: &str) -> String {
 fn against_last_release(ours: &Contender, last: &Contender) -> String {
     let [ours, last] = [ours, last].map(|contender| contender.median(|run| run.per_second));
     let line = vec!["`http`, standby, keep-alive".to_owned(), short(ours), short(last), format!("{:.2}", ours / last)];
-    table(&["path", "redleader", &format!("redleader {}", Released::newest().name), "ratio"], &[line])
+    table(&["path", "redleader", &format!("redleader {}", Released::newest().version), "ratio"], &[line])
 }
 
 fn body(direct: &Contender, pairs: &[[Contender; 2]]) -> String {

@@ -73,7 +73,7 @@ pub fn measure() -> Text {
     let pairs = setting("RUNS").map_or(scale().pick(200, 1000), |runs| runs.parse().expect("RUNS is a number"));
     let comparisons = TRAFFIC.map(|traffic| compare(&builds, &traffic, pairs, app_cpu));
     let lowest = comparisons.iter().map(|comparison| comparison.ratio).fold(f64::INFINITY, f64::min);
-    let last = Released::newest().name;
+    let last = Released::newest().version;
     let head = ["traffic", "requests/s", last, "ratio", "95 % interval", "CPU µs per request", last];
     let body = format!(
         "h2load sends requests over {CONNECTIONS} connections through a leader's `tcp` port, and no request failed.\n\

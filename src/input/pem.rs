@@ -16,7 +16,7 @@ pub enum PemError {
     /// The file has no certificate, or one that cannot be read.
     #[error(
         "the file has no certificate in PEM, or a damaged one: copy it again, or convert it with `openssl x509`, \
-         `openssl pkcs7 -print_certs` or `base64 -d`"
+         `openssl pkcs7 -print_certs -inform PEM|DER` or `base64 -d`"
     )]
     Certificates,
     /// The file has no key that can be read.

@@ -145,10 +145,10 @@ fn leader_changes_look_the_same_under_each_scrape_configuration() {
         let history = open(&prometheus, &overview, "Extend latency history", lock, END - START);
         let shown = |legend, at| last_value(&history, legend, START + at).unwrap_or_else(|| panic!("{lock}: no data"));
         assert!((shown("average", 1800) - EXTEND).abs() < 1e-6, "{lock}");
-        assert!((0.01..=0.015).contains(&shown("p99", 1800)), "{lock}: an older standby must not matter");
+        assert!((0.01..=0.015).contains(&shown("p99", 1800)), "{lock}: a standby with fewer buckets must not matter");
         assert!(
             (0.01..=0.05).contains(&shown("p99", 1290)),
-            "{lock}: mixed buckets must do no worse than the old ones"
+            "{lock}: mixed buckets must do no worse than the coarser ones"
         );
     }
 }

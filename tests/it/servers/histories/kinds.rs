@@ -119,6 +119,7 @@ fn a_pinned_certificate_needs_no_ca_and_no_name() {
     const WEEK: i64 = 7 * 24 * 3600 * 1_000_000;
     let certificates = Certificates::generate();
     let long_ago = ShiftedClock::new(-WEEK, 0);
+    let next_week = ShiftedClock::new(WEEK, 0);
     // Each row has the extensions, the issuing clock, and the expected errors when trusting the CA or the certificate
     // itself.
     for (extensions, clock, with_ca, when_pinned) in [
@@ -126,6 +127,9 @@ fn a_pinned_certificate_needs_no_ca_and_no_name() {
         ("basicConstraints=CA:TRUE\nsubjectAltName=DNS:localhost\n", None, "make it with CA:FALSE", None),
         ("subjectAltName=DNS:other.test\n", None, "subjectAltName", Some("subjectAltName")),
         ("", Some(&long_ago), "expired", Some("expired")),
+        // Pinning excuses a CA, so these hold only while webpki checks the dates first.
+        ("basicConstraints=CA:TRUE\n", Some(&long_ago), "expired", Some("expired")),
+        ("basicConstraints=CA:TRUE\n", Some(&next_week), "not valid yet", Some("not valid yet")),
     ] {
         let (cert, key) = certificates.issue("localhost", Some(extensions), clock);
         let files = ["--tls-cert-file", cert.to_str().unwrap(), "--tls-key-file", key.to_str().unwrap()];
