@@ -80,7 +80,7 @@ fn excluding_an_alert_drops_its_parts_and_keeps_the_released_records() {
 }
 
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn the_generated_rules_and_dashboards_are_up_to_date() {
     let output = std::process::Command::new("scripts/monitoring/generate.py").arg("--check").output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -81,7 +81,7 @@ fn no_request_follows_an_http_1_0_request_on_its_app_connection() {
 
 /// A reload closes the idle connections, and one of them may have a request on its way.
 #[test]
-#[ignore = "needs nginx: make test-all"]
+#[ignore = "needs nginx"]
 fn no_request_fails_while_nginx_reloads() {
     let nginx = Nginx::serving_files();
     let routes = Routes::start("http", &nginx.address());

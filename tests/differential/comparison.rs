@@ -15,37 +15,37 @@ use crate::servers::{Kind, Server};
 const MAX_DIFFERENCES: usize = 10;
 
 #[test]
-#[ignore = "needs nginx: make test-all"]
+#[ignore = "needs nginx"]
 fn exchanges_with_nginx_are_unchanged() {
     compare(Kind::Nginx);
 }
 
 #[test]
-#[ignore = "needs Node.js: make test-all"]
+#[ignore = "needs Node.js"]
 fn exchanges_with_node_js_are_unchanged() {
     compare(Kind::Node);
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn exchanges_with_go_are_unchanged() {
     compare(Kind::Go);
 }
 
 #[test]
-#[ignore = "needs Tornado: make test-all"]
+#[ignore = "needs Tornado"]
 fn exchanges_with_tornado_are_unchanged() {
     compare(Kind::Tornado);
 }
 
 #[test]
-#[ignore = "needs gunicorn: make test-all"]
+#[ignore = "needs gunicorn"]
 fn exchanges_with_gunicorn_are_unchanged() {
     compare(Kind::Gunicorn);
 }
 
 #[test]
-#[ignore = "needs uWSGI: make test-all"]
+#[ignore = "needs uWSGI"]
 fn exchanges_with_uwsgi_are_unchanged() {
     compare(Kind::Uwsgi);
 }

@@ -22,7 +22,7 @@ const NOTICE_LIMIT: Duration = Duration::from_secs(8);
 const BUFFERED_BYTES: usize = 128 << 20;
 
 #[test]
-#[ignore = "needs curl: make test-all"]
+#[ignore = "needs curl"]
 fn curl_gets_the_413_of_an_app_that_closes_during_an_upload() {
     let app = App::scripted(|mut connection| {
         if connection.head().is_ok() {

@@ -38,14 +38,14 @@ fn assert_reach_the_app(headers: &str) {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn a_request_with_99_headers_reaches_the_app() {
     // `Host` and `X-Id` are the other two.
     assert_reach_the_app(&numbered_headers(97));
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn a_cookie_of_40_kb_reaches_the_app() {
     assert_reach_the_app(&format!("Cookie: session={}\r\n", "c".repeat(40_000)));
 }

@@ -31,7 +31,7 @@ fn keeps_connection(address: &str) -> bool {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn the_setting_for_go_closes_the_connection() {
     assert!(GO_APP.contains(&setting("Go")));
     let keeps = |remedy| keeps_connection(&Server::echo(program("keep_alive.go"), &[remedy]).address());
@@ -41,7 +41,7 @@ fn the_setting_for_go_closes_the_connection() {
 }
 
 #[test]
-#[ignore = "needs Node.js: make test-all"]
+#[ignore = "needs Node.js"]
 fn the_setting_for_node_js_closes_the_connection() {
     let keeps = |setting: &str| {
         let script = format!(
@@ -57,7 +57,7 @@ fn the_setting_for_node_js_closes_the_connection() {
 }
 
 #[test]
-#[ignore = "needs gunicorn: make test-all"]
+#[ignore = "needs gunicorn"]
 fn the_setting_for_gunicorn_closes_the_connection() {
     let directory = TempDir::new();
     directory.write("app.py", "def application(_, start):\n start('200 OK', [('Content-Length', '0')])\n return []\n");
@@ -74,7 +74,7 @@ fn the_setting_for_gunicorn_closes_the_connection() {
 }
 
 #[test]
-#[ignore = "needs nginx: make test-all"]
+#[ignore = "needs nginx"]
 fn the_setting_for_nginx_closes_the_connection() {
     let keeps = |setting: &str| {
         let port = Port::claim();
@@ -88,7 +88,7 @@ fn the_setting_for_nginx_closes_the_connection() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn the_guard_serves_only_while_its_sidecar_answers_as_the_leader() {
     let guide = std::fs::read_to_string(GUIDE).unwrap();
     let guard = guide.split("```").find_map(|block| block.strip_prefix("go\n")).expect("the guide has the guard");

@@ -10,19 +10,19 @@ use crate::routes::Routes;
 use crate::servers::{Kind, Server};
 
 #[test]
-#[ignore = "needs nginx and Tornado: make test-all"]
+#[ignore = "needs nginx and Tornado"]
 fn no_request_from_nginx_to_tornado_fails() {
     send_through_nginx(Kind::Tornado);
 }
 
 #[test]
-#[ignore = "needs nginx and uWSGI: make test-all"]
+#[ignore = "needs nginx and uWSGI"]
 fn no_request_from_nginx_to_uwsgi_fails() {
     send_through_nginx(Kind::Uwsgi);
 }
 
 #[test]
-#[ignore = "needs nginx and gunicorn: make test-all"]
+#[ignore = "needs nginx and gunicorn"]
 fn no_request_from_nginx_to_gunicorn_fails() {
     send_through_nginx(Kind::Gunicorn);
 }

@@ -9,7 +9,7 @@ use test_support::{
 };
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn a_server_of_each_flavour_starts_hangs_dies_and_comes_back_empty_or_with_its_data() {
     for flavour in Flavour::ALL {
         let mut server = Server::start(flavour, ServerOptions::new());
@@ -32,7 +32,7 @@ fn a_server_of_each_flavour_starts_hangs_dies_and_comes_back_empty_or_with_its_d
 }
 
 #[test]
-#[ignore = "needs openssl: make test-all"]
+#[ignore = "needs openssl"]
 fn a_server_supports_a_password_and_tls_together() {
     let certificates = Certificates::generate();
     let server = Server::start(Flavour::Redis70, ServerOptions::new().password("pa ss").tls(&certificates).ipv6());

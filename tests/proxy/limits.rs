@@ -39,7 +39,7 @@ fn socket_memory(pod: &Pod) -> u64 {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn a_large_body_passes_a_standby_each_way_in_constant_memory() {
     let pair = Pair::start("http", App::http);
     let block: Vec<u8> = (0..=250).cycle().take(BLOCK).collect();
@@ -127,7 +127,7 @@ fn measured_crowd(pod: &Pod, kind: &str, count: u64, path: &str, bytes: usize) -
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_probe() {
     let nodes = Servers::start(3);
     let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()), "http", App::http("a"));
@@ -153,7 +153,7 @@ fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_pr
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn tcp_connections_fit_in_their_share_of_the_memory_limit() {
     let nodes = Servers::start(3);
     let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()), "tcp", App::http("a"));
@@ -176,7 +176,7 @@ fn limited_pair(protocol: &str, app: fn(&'static str) -> App) -> Pair {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn at_the_connection_limit_a_client_waits_until_a_request_has_ended() {
     let Pair { a: pod, .. } = &limited_pair("http", App::http);
     let mut busy: Vec<Connection> = (0..4).map(|_| Connection::open(&pod.address())).collect();
@@ -200,7 +200,7 @@ fn at_the_connection_limit_a_client_waits_until_a_request_has_ended() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn idle_connections_make_room_for_new_clients_and_for_standbys() {
     let pair = limited_pair("http", App::http);
     let get = request("GET /", "");
@@ -237,7 +237,7 @@ fn tcp_clients_whose_app_has_closed_make_room_for_new_ones() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn an_unfinished_head_or_greeting_times_out_and_an_idle_connection_does_not() {
     const HEAD_LIMIT: Duration = Duration::from_secs(30);
     let nodes = Servers::start(3);
@@ -258,7 +258,7 @@ fn an_unfinished_head_or_greeting_times_out_and_an_idle_connection_does_not() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn under_a_low_open_file_limit_clients_cannot_take_the_files_of_the_election() {
     const FILES: usize = 512;
     let (nodes, directory) = (Servers::start(3), TempDir::new());

@@ -76,7 +76,7 @@ fn a_malformed_or_oversized_head_gets_a_4xx_and_never_reaches_the_app() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn ambiguous_framing_cannot_smuggle_a_request() {
     let pair = Pair::start("http", App::http);
     let length = SMUGGLED.len();

@@ -25,7 +25,7 @@ fn assert_equal(proxied: Message, direct: &Message, what: &str) {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn responses_of_a_go_server_are_unchanged() {
     let pair = Pair::start("http", App::http);
     let cases = [
@@ -71,7 +71,7 @@ fn responses_of_a_go_server_are_unchanged() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn an_http_1_0_client_is_promised_keep_alive_only_if_its_connection_stays_open() {
     let pair = Pair::start("http", App::http);
     let get = |target: &str| format!("GET {target} HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
@@ -157,7 +157,7 @@ fn unusual_responses_keep_their_meaning() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn a_truncated_response_does_not_look_complete() {
     let pair = Pair::start("http", App::http);
     for route in pair.routes() {
@@ -171,7 +171,7 @@ fn a_truncated_response_does_not_look_complete() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn a_response_that_the_stop_timeout_cuts_does_not_look_complete() {
     let pair = Pair::with(short_stop_timeout, "http", App::http);
     let mut responses = Vec::new();
@@ -191,7 +191,7 @@ fn a_response_that_the_stop_timeout_cuts_does_not_look_complete() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn an_early_response_reaches_a_client_that_is_still_uploading() {
     let pair = Pair::start("http", App::http);
     let head = request("POST /early", "Content-Length: 1000000000\r\n");

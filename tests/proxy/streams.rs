@@ -63,7 +63,7 @@ fn event_stream(address: &str, token: u64) -> Connection {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn an_event_stream_ends_at_a_handover_and_does_not_wait_for_the_stop_timeout() {
     let pair = Pair::start("http", App::http);
     let streams = pair.routes().map(|route| event_stream(&route, pair.a.token()));
@@ -78,7 +78,7 @@ fn an_event_stream_ends_at_a_handover_and_does_not_wait_for_the_stop_timeout() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn a_request_header_alone_makes_no_stream() {
     let pair = Pair::start("http", App::http);
     let mut requests = Vec::new();
@@ -97,7 +97,7 @@ fn a_request_header_alone_makes_no_stream() {
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn grpc_clients_move_to_the_new_leader() {
     // The step-down waits for the watches until they are as old as the drain timeout.
     let options = |identity: &str, nodes: &Servers| options_with_stop_timeout(identity, nodes, "3s");

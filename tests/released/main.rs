@@ -56,7 +56,7 @@ fn examples(sources: &Path) -> Vec<(PathBuf, Vec<String>)> {
 }
 
 #[test]
-#[ignore = "needs the Git history: make test-all"]
+#[ignore = "needs the Git history"]
 fn the_examples_of_the_last_release_compile_as_they_were() {
     let released = examples(&sources());
     assert!(!released.is_empty(), "the release has no examples");

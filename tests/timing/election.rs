@@ -8,7 +8,7 @@ use test_support::{
 };
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn the_first_replica_leads_after_one_quarantine_and_a_later_one_at_once() {
     for flavour in Flavour::ALL {
         with_timers(|timers| {

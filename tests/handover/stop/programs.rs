@@ -158,61 +158,61 @@ fn loses_no_job(start: Start) {
 }
 
 #[test]
-#[ignore = "needs tini: make test-all"]
+#[ignore = "needs tini"]
 fn tini_loses_no_write() {
     loses_no_write("tini", tini, Start::Directly);
 }
 
 #[test]
-#[ignore = "needs tini: make test-all"]
+#[ignore = "needs tini"]
 fn tini_in_a_script_loses_no_write() {
     loses_no_write("tini", tini, Start::InScript);
 }
 
 #[test]
-#[ignore = "needs dumb-init: make test-all"]
+#[ignore = "needs dumb-init"]
 fn dumb_init_loses_no_write() {
     loses_no_write("dumb-init", dumb_init, Start::Directly);
 }
 
 #[test]
-#[ignore = "needs dumb-init: make soak"]
+#[ignore = "needs dumb-init"]
 fn dumb_init_in_a_script_loses_no_write() {
     loses_no_write("dumb-init", dumb_init, Start::InScript);
 }
 
 #[test]
-#[ignore = "needs npm: make test-all"]
+#[ignore = "needs npm"]
 fn npm_loses_no_write() {
     loses_no_write("npm", npm, Start::Directly);
 }
 
 #[test]
-#[ignore = "needs npm: make soak"]
+#[ignore = "needs npm"]
 fn npm_in_a_script_loses_no_write() {
     loses_no_write("npm", npm, Start::InScript);
 }
 
 #[test]
-#[ignore = "needs supervisord: make test-all"]
+#[ignore = "needs supervisord"]
 fn supervisord_loses_no_write() {
     loses_no_write("supervisord", supervisord, Start::Directly);
 }
 
 #[test]
-#[ignore = "needs supervisord: make soak"]
+#[ignore = "needs supervisord"]
 fn supervisord_in_a_script_loses_no_write() {
     loses_no_write("supervisord", supervisord, Start::InScript);
 }
 
 #[test]
-#[ignore = "needs Celery: make soak"]
+#[ignore = "needs Celery"]
 fn celery_loses_no_job() {
     loses_no_job(Start::Directly);
 }
 
 #[test]
-#[ignore = "needs Celery: make soak"]
+#[ignore = "needs Celery"]
 fn celery_in_a_script_loses_no_job() {
     loses_no_job(Start::InScript);
 }

@@ -64,7 +64,7 @@ impl Leader {
 
 /// Without extends, this TTL would have expired before the halfway signal.
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn a_process_without_a_signal_gets_one_halfway_even_with_a_short_ttl() {
     let leader = Leader::start(&["--stop-timeout", "6s", "--ttl", "2s", "--node-timeout", "400ms"], HANDLING_PARENT, 0);
     let began = boot_ms();
@@ -80,7 +80,7 @@ fn a_process_without_a_signal_gets_one_halfway_even_with_a_short_ttl() {
 }
 
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn a_lost_lock_signals_all_processes_at_once() {
     let leader = Leader::start(NEVER_HALFWAY, HANDLING_PARENT, 0);
     leader.partition();
@@ -90,7 +90,7 @@ fn a_lost_lock_signals_all_processes_at_once() {
 }
 
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn a_hung_wrapper_has_all_processes_signalled_at_once() {
     let leader = Leader::start(NEVER_HALFWAY, HANDLING_PARENT, 0);
     leader.replica.stop();
@@ -99,7 +99,7 @@ fn a_hung_wrapper_has_all_processes_signalled_at_once() {
 }
 
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn a_lock_that_is_lost_during_a_planned_stop_brings_the_signal_forward() {
     let leader = Leader::start(NEVER_HALFWAY, HANDLING_PARENT, 0);
     leader.replica.term();
@@ -111,7 +111,7 @@ fn a_lock_that_is_lost_during_a_planned_stop_brings_the_signal_forward() {
 }
 
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn the_child_of_a_process_that_ignores_the_signal_gets_it_at_once() {
     let leader = Leader::start(NEVER_HALFWAY, IGNORING_PARENT, 0);
     leader.stop();
@@ -120,7 +120,7 @@ fn the_child_of_a_process_that_ignores_the_signal_gets_it_at_once() {
 
 /// The script stands for the shell that npm starts without `exec`, which dies of the signal.
 #[test]
-#[ignore = "needs Python and tini: make test-all"]
+#[ignore = "needs Python and tini"]
 fn a_process_gets_the_signal_when_its_parent_has_exited() {
     let leader = Leader::start(NEVER_HALFWAY, &["tini", "--", "sh", "-c", "\"$@\"; exit $?", "sh"], 300);
     leader.stop();
@@ -128,7 +128,7 @@ fn a_process_gets_the_signal_when_its_parent_has_exited() {
 }
 
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn all_signals_every_process_at_once() {
     let leader = Leader::start(&[NEVER_HALFWAY, &["--stop-target", "all"]].concat(), HANDLING_PARENT, 0);
     leader.stop();
@@ -137,7 +137,7 @@ fn all_signals_every_process_at_once() {
 }
 
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn program_signals_no_child_while_cmd_runs() {
     let leader = Leader::start(&["--stop-timeout", "2s", "--stop-target", "program"], HANDLING_PARENT, 0);
     leader.stop();
@@ -147,7 +147,7 @@ fn program_signals_no_child_while_cmd_runs() {
 }
 
 #[test]
-#[ignore = "needs Python and tini: make test-all"]
+#[ignore = "needs Python and tini"]
 fn work_that_outlasts_half_of_the_stop_timeout_needs_program() {
     let start = |target| Leader::start(&["--stop-timeout", "6s", "--stop-target", target], &["tini", "--"], 4000);
     let auto = start("auto");
@@ -163,7 +163,7 @@ fn work_that_outlasts_half_of_the_stop_timeout_needs_program() {
 
 /// The script's pause keeps the kernel from merging its signal with that of the watchdog.
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn a_script_that_forwards_the_signal_needs_program() {
     let script = ["sh", "-c", "trap 'sleep 0.3; kill $!; wait' TERM; \"$@\" & wait", "sh"];
     let auto = Leader::start(NEVER_HALFWAY, &script, 60_000);
@@ -178,7 +178,7 @@ fn a_script_that_forwards_the_signal_needs_program() {
 
 /// A shell runs its trap only after its foreground child has exited.
 #[test]
-#[ignore = "needs Python: make test-all"]
+#[ignore = "needs Python"]
 fn a_script_with_a_trap_stops_without_delay() {
     for shell in ["sh", "bash"] {
         let script = [shell, "-c", "trap 'sleep 0.1 && echo cleaned >&2' TERM; \"$@\"; exit $?", shell];
@@ -193,7 +193,7 @@ fn a_script_with_a_trap_stops_without_delay() {
 
 /// The script ignores SIGTERM, and restarts a server that has not shut down cleanly.
 #[test]
-#[ignore = "needs mariadbd-safe: make soak"]
+#[ignore = "needs mariadbd-safe"]
 fn mariadbd_safe_stops_cleanly_without_delay() {
     let (nodes, directory) = (start_nodes(), TempDir::new());
     let path = directory.path().display();

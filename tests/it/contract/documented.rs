@@ -50,7 +50,7 @@ const FAILURES: usize = 20;
 
 /// With the defaults, systemd would give up after five starts within ten seconds. The job fails for longer.
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn the_documented_systemd_unit_outlasts_a_failing_job_as_root() {
     let (nodes, job) = (Nodes::start(Some(PASSWORD)), Job::failing(FAILURES));
     let unit = nodes.in_place(&block("ini")).replace("rediss://", "redis://");
@@ -177,7 +177,7 @@ fn the_command_for_several_hosts_outlasts_a_failing_job() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn hooks_start_and_stop_what_systemd_runs_as_root() {
     let (nodes, job) = (Nodes::start(None), Job::new());
     let unit = "[Service]\nExecStart=/usr/local/bin/my-job --verbose\n";

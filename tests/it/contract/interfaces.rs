@@ -145,7 +145,7 @@ fn flags_env_vars_and_defaults_match_the_reference() {
 /// Detects a breaking change that the reference pages have followed. `compatibility` covers the other properties of
 /// flags and metrics.
 #[test]
-#[ignore = "needs an earlier release: make test-all"]
+#[ignore = "needs an earlier release"]
 fn defaults_histograms_and_process_metrics_of_the_last_release_are_kept() {
     let (last, _) = last_release();
     for command in commands(&last) {

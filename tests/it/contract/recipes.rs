@@ -59,7 +59,7 @@ fn each_job_of_the_documented_crontab_runs_on_one_of_three_hosts() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_second_documented_unit_starts_on_the_same_host_as_root() {
     let nodes = Nodes::start(Some(PASSWORD));
     let timers = SHORT_TIMERS.map(|(name, value)| format!("Environment={name}={value}\n")).concat();
@@ -84,7 +84,7 @@ fn a_second_documented_unit_starts_on_the_same_host_as_root() {
 
 /// The fake API server holds the objects of a rollout, which only the controllers of a cluster would create.
 #[test]
-#[ignore = "needs a mount namespace: make test-all"]
+#[ignore = "needs a mount namespace"]
 fn the_documented_wait_for_a_rollout_ignores_the_old_leader_fake() {
     let kubernetes = FakeKubernetes::start();
     let nodes = Servers::start(1);

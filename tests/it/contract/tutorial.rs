@@ -41,7 +41,7 @@ fn with_ports(claims: &[Port]) -> String {
 }
 
 #[test]
-#[ignore = "needs curl: make test-all"]
+#[ignore = "needs curl"]
 fn the_local_tutorial_works_when_pasted() {
     let claims = PORTS.map(|_| Port::claim());
     let steps = Step::all(&with_ports(&claims));

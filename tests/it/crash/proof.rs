@@ -82,7 +82,7 @@ const AS_PID_1: &str = "exec unshare --pid --fork --mount-proc --kill-child";
 
 /// All processes also see the same files, as with a shared volume or a VM image.
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn no_other_pod_container_or_host_recovers_a_sidecars_lock_as_root() {
     let (lock, files) = (Lock::new("elsewhere"), TempDir::new());
     let in_pod = |launcher: &str| lock.sidecar(launcher).env("POD_UID", "1");
@@ -97,7 +97,7 @@ fn no_other_pod_container_or_host_recovers_a_sidecars_lock_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn hosts_with_a_hidden_boot_id_do_not_count_as_one_as_root() {
     let (lock, files) = (Lock::new("hidden"), TempDir::new());
     let hidden = with_boot_id(&files.write("empty", ""));
@@ -106,7 +106,7 @@ fn hosts_with_a_hidden_boot_id_do_not_count_as_one_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_wrapper_recovers_a_lock_only_if_alone_in_the_same_cgroup_as_root() {
     let (lock, groups) = (Lock::new("groups"), ["own", "other"].map(ControlGroup::new));
     let [own, other] = groups.each_ref().map(|group| format!("echo $$ >{}/cgroup.procs", group.path().display()));
@@ -191,7 +191,7 @@ fn a_taken_instance_lock_is_a_warning() {
 
 /// The cgroups are those that systemd uses with `Delegate=yes`, without and with `DelegateSubgroup=main`.
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn release_lock_in_the_control_subgroup_checks_the_whole_unit_as_root() {
     for subgroup in ["", "/main"] {
         let (lock, unit) = (Lock::new("delegate"), ControlGroup::new("delegate.service"));
@@ -222,7 +222,7 @@ fn release_lock_in_the_control_subgroup_checks_the_whole_unit_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_descendant_that_leaves_the_cgroup_is_reported_as_root() {
     const WARNING: &str = "a process has left the cgroup";
     let (lock, [unit, session]) = (Lock::new("escape"), ["unit", "session"].map(ControlGroup::new));
@@ -237,7 +237,7 @@ fn a_descendant_that_leaves_the_cgroup_is_reported_as_root() {
 
 /// The mutant imitates a clone of a running VM, which has the same host fingerprint and its own instance lock.
 #[test]
-#[ignore = "needs a build with mutants: make test-all"]
+#[ignore = "needs a build with mutants"]
 fn a_vm_clone_recovers_the_lock_and_the_original_steps_down_at_its_next_extend() {
     with_timers(|timers| {
         let nodes = Servers::start(3);

@@ -20,7 +20,7 @@ pub(super) fn wait_past_crash_loop_window(leader: &Replica, timers: Timers) -> u
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn a_restarted_sidecar_leads_with_a_larger_token_and_no_other_leader_in_between() {
     with_timers(|timers| {
         let nodes = Flavour::ALL.map(|flavour| Server::start(flavour, ServerOptions::new()));
@@ -54,7 +54,7 @@ fn a_restarted_sidecar_leads_with_a_larger_token_and_no_other_leader_in_between(
 }
 
 #[test]
-#[ignore = "needs a build with mutants: make test-all"]
+#[ignore = "needs a build with mutants"]
 fn a_crash_loop_loses_the_lock() {
     with_timers(|timers| {
         for (binary, outcome) in [(test_support::binary(), "left"), (mutant_binary("CrashLoopKeeps"), "moved")] {
@@ -74,7 +74,7 @@ fn a_crash_loop_loses_the_lock() {
 }
 
 #[test]
-#[ignore = "needs a build with mutants: make test-all"]
+#[ignore = "needs a build with mutants"]
 fn a_sidecar_recovers_from_a_panic_in_the_same_process_unless_it_has_just_started() {
     with_timers(|timers| {
         let (nodes, lock) = (Servers::start(3), unique_lock("panic"));

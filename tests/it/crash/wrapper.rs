@@ -50,7 +50,7 @@ fn the_next_replica_works_long_before_the_key_of_a_killed_wrapper_expires() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_restarted_container_releases_the_dead_wrappers_lock_as_root() {
     let (nodes, witness, lock) = (Servers::start(3), Witness::new(), unique_lock("container"));
     let launcher = "exec unshare --pid --fork --mount-proc --kill-child \"$PROGRAM\" \"$@\"";
@@ -91,7 +91,7 @@ fn the_lock_of_a_kept_job_and_of_work_that_a_daemon_runs_has_to_expire() {
 
 /// A stopped wrapper may resume and report that it leads.
 #[test]
-#[ignore = "needs a build with mutants: make test-all"]
+#[ignore = "needs a build with mutants"]
 fn the_reaper_does_not_release_the_lock_of_a_stopped_wrapper() {
     with_timers(|timers| {
         for (binary, is_mutant) in [(binary(), false), (mutant_binary("ReaperIgnoresWrapper"), true)] {

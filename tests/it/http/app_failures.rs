@@ -215,7 +215,7 @@ fn after_random_failures_a_replica_that_passes_its_check_leads() {
 
 /// gVisor lacks sock_diag, and lists sockets in random order. Both are imitated, since the tests cannot run it.
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_listener_after_a_connection_in_the_socket_table_is_found_with_strace_as_root() {
     let (nodes, tables) = (Servers::start(1), TempDir::new());
     let row = |port: &str, state: &str| format!("0: 0100007F:{port} 00000000:0000 {state} 0:0 0:0 0 0 0 1\n");
@@ -231,7 +231,7 @@ fn a_listener_after_a_connection_in_the_socket_table_is_found_with_strace_as_roo
 }
 
 #[test]
-#[ignore = "needs a mount namespace: make test-all"]
+#[ignore = "needs a mount namespace"]
 fn a_sidecar_container_of_another_name_is_not_taken_for_the_app_on_fake_kubernetes() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     kubernetes.add_pod("a");

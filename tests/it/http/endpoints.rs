@@ -505,7 +505,7 @@ fn control_rejects_unknown_paths_and_parameters() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn only_the_own_user_and_root_can_use_control_as_root() {
     let servers = Servers::start(1);
     let directory = TempDir::new();

@@ -168,7 +168,7 @@ impl Drop for SmallDisk {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn with_a_full_disk_the_leader_keeps_leading_and_a_wrong_file_is_removed_as_root() {
     let (nodes, directory) = (Servers::start(3), TempDir::new());
     let disk = SmallDisk::mount(directory.join("disk"));
@@ -191,7 +191,7 @@ fn with_a_full_disk_the_leader_keeps_leading_and_a_wrong_file_is_removed_as_root
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_bind_mounted_file_is_updated_as_root() {
     let (nodes, directory) = (Servers::start(1), TempDir::new());
     let (outside, inside) = (directory.write("outside", &"x".repeat(5000)), directory.write("inside", ""));

@@ -19,7 +19,7 @@ fn options<S: AsRef<str>>(identity: &str, urls: &[S]) -> ReplicaOptions {
 
 /// Reported against another project: <https://github.com/cert-manager/cert-manager/pull/5962>
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_hung_loop_is_neither_alive_nor_ready_with_strace_as_root() {
     let servers = Servers::start(3);
     let replica = options("a", &servers.urls()).start();

@@ -83,7 +83,7 @@ const PASSWORDS: [&str; 8] = ["xxx#", "p@ss/w:rd", "abc%de", "abcde%", "%2F", "R
 
 /// Reported against another project: <https://github.com/redis-rs/redis-rs/issues/517>
 #[test]
-#[ignore = "needs openssl: make test-all"]
+#[ignore = "needs openssl"]
 fn every_password_authenticates_in_every_form() {
     let certificates = Certificates::generate();
     let options = [ServerOptions::new(), ServerOptions::new().tls(&certificates)];
@@ -141,7 +141,7 @@ fn an_unencoded_special_character_is_rejected_without_showing_the_secret() {
 
 /// Reported against another project: <https://github.com/redis/node-redis/issues/2734>
 #[test]
-#[ignore = "needs openssl: make test-all"]
+#[ignore = "needs openssl"]
 fn ipv6_literals_connect() {
     let certificates = Certificates::generate();
     let plain = Server::start(Flavour::Redis70, ServerOptions::new().ipv6());

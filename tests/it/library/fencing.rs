@@ -65,7 +65,7 @@ fn late_write_is_rejected(name: &str, writer: impl Fn(&str) -> Command, state: i
 }
 
 #[test]
-#[ignore = "needs PostgreSQL: make test-all"]
+#[ignore = "needs PostgreSQL"]
 fn a_late_write_to_postgres_is_rejected() {
     let (nodes, database) = (Servers::start(3), Postgres::start());
     let writer = |who: &str| {

@@ -232,7 +232,7 @@ fn an_unread_log_never_lets_two_jobs_overlap() {
 }
 
 #[test]
-#[ignore = "needs a build with mutants: make test-all"]
+#[ignore = "needs a build with mutants"]
 fn the_faults_detect_a_wrapper_that_kills_too_late() {
     let late = late_lines(Reader::Nobody, "info", &mutant_binary("LateKill"), Fault::LOSSES.repeat(10));
     assert!(!late.is_empty(), "the faults did not detect the mutant");
@@ -298,7 +298,7 @@ fn a_terminal_that_stops_background_output_keeps_no_job_alive() {
 }
 
 #[test]
-#[ignore = "needs a build with mutants: make test-all"]
+#[ignore = "needs a build with mutants"]
 fn a_panic_ends_job_and_process_although_the_log_is_not_read() {
     let (nodes, witness, stderr) = (Servers::start(1), Witness::new(), Stderr::new(Reader::Nobody));
     let [program, file] = witness.words();

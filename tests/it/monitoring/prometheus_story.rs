@@ -279,7 +279,7 @@ fn check_released_replica(board: &Json, prometheus: &Prometheus) {
 }
 
 #[test]
-#[ignore = "needs Prometheus: make test-all"]
+#[ignore = "needs Prometheus"]
 fn every_dashboard_query_returns_the_documented_data_from_prometheus() {
     let released = ReleasedFiles::read();
     let mut snapshots = run_outage(released.as_ref());

@@ -69,7 +69,7 @@ fn failing_extends_are_logged_once_per_leadership() {
 }
 
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn frozen_clocks_are_logged_once_and_the_healthy_node_is_not_blamed() {
     let clocks: Vec<ShiftedClock> = (0..3).map(|_| ShiftedClock::new(0, 0)).collect();
     let start_server = |clock| Server::start(Flavour::Redis70, ServerOptions::new().clock(clock));

@@ -89,7 +89,7 @@ fn a_handover_reaches_its_target() {
 }
 
 #[test]
-#[ignore = "needs the last release: make test-all"]
+#[ignore = "needs the last release"]
 fn a_handover_from_the_last_release_reaches_its_target() {
     let last = Released::newest();
     assert_no_miss_with_and_without_a_silent_node(

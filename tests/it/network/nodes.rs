@@ -48,7 +48,7 @@ fn fake(script: impl Fn(&Call) -> Option<Answer> + Send + Sync + 'static) -> Fak
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn the_up_event_carries_the_fields_of_info() {
     for flavour in Flavour::ALL {
         let server = Server::start(flavour, ServerOptions::new());
@@ -144,7 +144,7 @@ fn a_rotated_password_is_read_at_the_next_connect() {
 }
 
 #[test]
-#[ignore = "needs openssl: make test-all"]
+#[ignore = "needs openssl"]
 fn tls_works_with_a_private_ca_and_a_client_certificate() {
     let certificates = Certificates::generate();
     let server = Server::start(
@@ -424,7 +424,7 @@ fn a_server_with_thousands_of_error_stats_votes() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2: make test-all"]
+#[ignore = "needs Redis 6.2"]
 fn a_server_with_verbatim_script_replication_votes() {
     let options = ServerOptions::new().args(["--lua-replicate-commands", "no"]);
     assert_elected_on(&Server::start(Flavour::Redis62, options));

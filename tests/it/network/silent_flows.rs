@@ -107,7 +107,7 @@ impl PowerCut {
 
 /// Reported against another project: <https://github.com/redis/lettuce/issues/2082>
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_node_is_reconnected_after_a_power_cut_as_root_with_iptables() {
     let mut power_cut = PowerCut::start();
     power_cut.cut(&[2]);
@@ -121,7 +121,7 @@ fn a_node_is_reconnected_after_a_power_cut_as_root_with_iptables() {
 
 /// Reported against another project: <https://github.com/redis-rs/redis-rs/issues/1442>
 #[test]
-#[ignore = "needs openssl: make test-all"]
+#[ignore = "needs openssl"]
 fn a_connect_may_take_longer_than_the_node_timeout() {
     const ONE_WAY: Duration = Duration::from_millis(350);
     let certificates = Certificates::generate();

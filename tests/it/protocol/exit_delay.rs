@@ -57,7 +57,7 @@ fn the_logged_time_to_stop_includes_the_delay() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_shutdown_that_times_out_ends_without_the_delay_with_strace_as_root() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "a").args(["--handover-delay=1s", "--stop-timeout=1s"]).start();

@@ -11,31 +11,31 @@ use test_support::{
 };
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn redleader_excludes_go_redsync_while_it_extends_on_3_nodes() {
     with_timers(|timers| redleader_excludes_go_redsync(timers, 3));
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn redleader_excludes_go_redsync_while_it_extends_on_5_nodes() {
     with_timers(|timers| redleader_excludes_go_redsync(timers, 5));
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn go_redsync_excludes_redleader_while_it_extends_on_3_nodes() {
     with_timers(|timers| go_redsync_excludes_redleader(timers, 3));
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn go_redsync_excludes_redleader_while_it_extends_on_5_nodes() {
     with_timers(|timers| go_redsync_excludes_redleader(timers, 5));
 }
 
 #[test]
-#[ignore = "needs Go: make test-all"]
+#[ignore = "needs Go"]
 fn the_key_of_a_killed_one_is_taken_by_the_other_after_its_ttl() {
     with_timers(|timers| {
         for nodes in [3, 5] {

@@ -609,7 +609,7 @@ fn compare(flavour: Flavour) {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2: make test-all"]
+#[ignore = "needs Redis 6.2"]
 fn the_simulated_node_matches_redis_6_2() {
     compare(Flavour::Redis62);
 }
@@ -621,13 +621,13 @@ fn the_simulated_node_matches_redis_7_0() {
 }
 
 #[test]
-#[ignore = "needs Valkey: make test-all"]
+#[ignore = "needs Valkey"]
 fn the_simulated_node_matches_valkey_9() {
     compare(Flavour::Valkey9);
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn the_simulated_node_matches_through_demotions_and_promotions() {
     use Change::{DeletePromotedField, Demote, ForgetPromotion, Promote};
     let quarantine = Duration::from_millis(1);

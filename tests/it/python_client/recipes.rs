@@ -17,55 +17,55 @@ const WORKERS: usize = 4;
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
-#[ignore = "needs Python's libraries: make test-all"]
+#[ignore = "needs Python's libraries"]
 fn a_store_in_memory_runs_each_tick_once() {
     runs_each_tick_once(Recipe::MemoryStore, &[]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test-all"]
+#[ignore = "needs Python's libraries"]
 fn a_store_in_memory_runs_each_tick_once_with_preload() {
     runs_each_tick_once(Recipe::MemoryStore, &["--preload"]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make soak"]
+#[ignore = "needs Python's libraries"]
 fn a_store_in_memory_runs_each_tick_once_under_gevent() {
     runs_each_tick_once(Recipe::MemoryStore, &["--worker-class=gevent"]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL: make test-all"]
+#[ignore = "needs Python's libraries and PostgreSQL"]
 fn a_shared_store_runs_each_tick_once() {
     runs_each_tick_once(Recipe::SharedStore, &[]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL: make test-all"]
+#[ignore = "needs Python's libraries and PostgreSQL"]
 fn a_shared_store_runs_each_tick_once_with_preload() {
     runs_each_tick_once(Recipe::SharedStore, &["--preload"]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test-all"]
+#[ignore = "needs Python's libraries"]
 fn a_coroutine_runs_each_tick_once() {
     runs_each_tick_once(Recipe::Coroutine, &[]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test-all"]
+#[ignore = "needs Python's libraries"]
 fn a_store_in_memory_doubles_ticks_with_a_plain_check_alone() {
     doubles_ticks_without_the_package(Recipe::MemoryStore);
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL: make soak"]
+#[ignore = "needs Python's libraries and PostgreSQL"]
 fn a_shared_store_doubles_ticks_with_a_plain_check_alone() {
     doubles_ticks_without_the_package(Recipe::SharedStore);
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make soak"]
+#[ignore = "needs Python's libraries"]
 fn a_coroutine_doubles_ticks_with_a_plain_check_alone() {
     doubles_ticks_without_the_package(Recipe::Coroutine);
 }

@@ -6,19 +6,19 @@ use test_support::python_client::python;
 use test_support::{LONG, Port, ReplicaOptions, Servers, figure, run};
 
 #[test]
-#[ignore = "needs Python's libraries: make test-all"]
+#[ignore = "needs Python's libraries"]
 fn a_name_belongs_to_one_process() {
     figure("the Python client", run_module("names").trim());
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test-all"]
+#[ignore = "needs Python's libraries"]
 fn tasks_start_stop_and_exit_as_documented() {
     run_module("tasks");
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test-all"]
+#[ignore = "needs Python's libraries"]
 fn bad_settings_raise_or_warn() {
     run_module("settings");
 }

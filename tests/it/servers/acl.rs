@@ -15,7 +15,7 @@ fn acl_line() -> String {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn the_documented_acl_line_is_enough_and_the_acl_log_stays_empty() {
     let line = acl_line();
     let words: Vec<&str> = line.split(' ').collect();
@@ -55,7 +55,7 @@ fn the_documented_acl_line_is_enough_and_the_acl_log_stays_empty() {
 
 /// A server in cluster mode that has all slots works like one without a cluster.
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn the_documented_acl_line_is_enough_on_a_cluster_of_one_shard() {
     let slots: Vec<String> = (0..16384).map(|slot: u32| slot.to_string()).collect();
     let slots: Vec<&str> = ["CLUSTER", "ADDSLOTS"].into_iter().chain(slots.iter().map(String::as_str)).collect();

@@ -253,7 +253,7 @@ fn imitated_where_scripts_may_not_call_info_the_client_passes_the_run_id() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2: make test-all"]
+#[ignore = "needs Redis 6.2"]
 fn imitated_keydb_works_like_redis_6_2() {
     let limits = Limits {
         flavour: Some(Flavour::Redis62),

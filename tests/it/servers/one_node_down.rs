@@ -219,5 +219,5 @@ macro_rules! on {
 }
 
 on!(redis_7_0, Flavour::Redis70, ignore = "needs redis-server");
-on!(redis_6_2, Flavour::Redis62, ignore = "needs Redis 6.2: make soak");
-on!(valkey_9, Flavour::Valkey9, ignore = "needs Valkey: make soak");
+on!(redis_6_2, Flavour::Redis62, ignore = "needs Redis 6.2");
+on!(valkey_9, Flavour::Valkey9, ignore = "needs Valkey");

@@ -420,7 +420,7 @@ fn the_documented_permissions_are_enough_and_each_missing_one_is_named() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn a_missing_permission_is_named_before_7_0_and_on_valkey() {
     for (flavour, named) in [(Flavour::Redis62, "(GET)"), (Flavour::Valkey9, "'get'")] {
         let servers = Servers::of(flavour, 1);

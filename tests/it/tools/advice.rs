@@ -61,7 +61,7 @@ fn protected_mode_of_a_fake_is_not_reported_as_a_wrong_password() {
 }
 
 #[test]
-#[ignore = "needs openssl: make test-all"]
+#[ignore = "needs openssl"]
 fn a_full_tls_server_is_not_reported_as_a_bad_certificate() {
     let certificates = Certificates::generate();
     let server = Server::start(Flavour::Redis70, ServerOptions::new().tls(&certificates));
@@ -78,7 +78,7 @@ fn a_full_tls_server_is_not_reported_as_a_bad_certificate() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn a_command_that_scripts_lack_is_known_on_each_server() {
     for flavour in Flavour::ALL {
         let server = start(flavour, &["--rename-command", "PEXPIRE", ""]);
@@ -115,7 +115,7 @@ fn a_database_that_is_not_there_is_named() {
 
 /// Up to Redis 7.2, INFO lists every error text. Here those come from thousands of scripts of another client.
 #[test]
-#[ignore = "needs Redis 6.2: make test-all"]
+#[ignore = "needs Redis 6.2"]
 fn an_info_reply_above_64_kib_is_read() {
     let server = start(Flavour::Redis62, &[]);
     let mut client = server.client().unwrap();
@@ -130,7 +130,7 @@ fn an_info_reply_above_64_kib_is_read() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2: make test-all"]
+#[ignore = "needs Redis 6.2"]
 fn a_server_that_replicates_whole_scripts_is_accepted() {
     let server = start(Flavour::Redis62, &["--lua-replicate-commands", "no"]);
     let found = Found::on(&[server.url()], &[]);
@@ -207,7 +207,7 @@ fn an_error_of_a_fake_that_repeats_the_password_is_not_shown() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn a_command_that_is_unknown_is_named_everywhere() {
     let directory = TempDir::new();
     let file = directory.write("password", "password");

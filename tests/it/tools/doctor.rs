@@ -125,7 +125,7 @@ fn healthy() -> Vec<(Server, String)> {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn three_healthy_nodes_have_no_findings() {
     let nodes = healthy();
     let urls: Vec<&String> = nodes.iter().map(|(_, url)| url).collect();
@@ -318,7 +318,7 @@ fn an_unreadable_token_and_a_newer_state_are_rejected() {
 /// On each kind of server, every missing ACL permission is named, and the printed command grants exactly what is
 /// needed.
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn a_missing_permission_is_named_and_the_printed_command_grants_it() {
     const PERMISSIONS: [&str; 8] = ["eval", "get", "set", "del", "pexpire", "pttl", "hmget", "hset"];
     for flavour in Flavour::ALL {
@@ -523,7 +523,7 @@ fn nodes_that_do_not_answer_are_reported_with_a_fix() {
 }
 
 #[test]
-#[ignore = "needs openssl: make test-all"]
+#[ignore = "needs openssl"]
 fn a_wrong_scheme_and_a_wrong_certificate_are_reported_in_one_line() {
     let certificates = Certificates::generate();
     let tls = Server::start(Flavour::Redis70, ServerOptions::new().tls(&certificates));
@@ -545,7 +545,7 @@ fn a_wrong_scheme_and_a_wrong_certificate_are_reported_in_one_line() {
 
 /// Reported against another project: <https://github.com/StackExchange/StackExchange.Redis/issues/2287>
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn valid_certificates_work_and_invalid_ones_are_reported_with_reason_and_node() {
     const DNS: &str = "subjectAltName=DNS:localhost\n";
     const IP: &str = "subjectAltName=IP:127.0.0.1\n";

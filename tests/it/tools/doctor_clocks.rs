@@ -22,7 +22,7 @@ fn servers_with_clock(clock: &ShiftedClock) -> (Vec<Server>, Vec<String>) {
 }
 
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn a_wrong_clock_is_measured_and_reported() {
     let clock = ShiftedClock::new(0, 0);
     let (servers, urls) = servers_with_clock(&clock);
@@ -53,7 +53,7 @@ fn a_wrong_clock_is_measured_and_reported() {
 }
 
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn a_clock_that_is_2_percent_fast_is_measured_and_warned_about() {
     let clock = ShiftedClock::new(-250_000, 20_000);
     let (servers, urls) = servers_with_clock(&clock);
@@ -74,7 +74,7 @@ fn a_clock_that_is_2_percent_fast_is_measured_and_warned_about() {
 }
 
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn a_clock_that_steps_during_the_measurement_is_reported() {
     let clock = ShiftedClock::new(0, 0);
     let (servers, urls) = servers_with_clock(&clock);

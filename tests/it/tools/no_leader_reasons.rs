@@ -95,7 +95,7 @@ fn a_node_that_is_down_and_one_that_is_held_are_the_reason_everywhere() {
 }
 
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn clocks_that_differ_are_the_reason_everywhere() {
     let clocks = [0, 100, 200].map(|seconds| ShiftedClock::new(seconds * 1_000_000, 0));
     let servers = clocks.each_ref().map(|clock| Server::start(Flavour::Redis70, ServerOptions::new().clock(clock)));

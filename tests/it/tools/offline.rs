@@ -74,7 +74,7 @@ fn the_demo_reports_the_last_line_of_a_fake_server_that_exits() {
 
 /// An empty image: the binary, its libraries if it is not static, and /proc. There is no shell and no cp.
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn install_works_in_an_empty_image_as_root() {
     let root = TempDir::new();
     for directory in ["proc", "out"] {
@@ -99,7 +99,7 @@ fn install_works_in_an_empty_image_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_signal_ends_a_command_that_is_process_1_as_root() {
     let nodes = Servers::start(1);
     for (words, signal, code) in

@@ -186,7 +186,7 @@ fn a_frozen_replica_is_counted_and_no_replica_is_an_empty_list() {
 }
 
 #[test]
-#[ignore = "needs an earlier release: make test-all"]
+#[ignore = "needs an earlier release"]
 fn a_standby_of_the_last_release_is_listed_and_does_not_take_the_messages_for_a_release() {
     let servers = Servers::start(3);
     let urls = servers.urls();
@@ -221,7 +221,7 @@ fn the_electors_of_a_rust_program_are_listed_by_concurrent_commands() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn the_acl_of_an_election_is_enough_and_a_missing_permission_is_named() {
     for flavour in Flavour::ALL {
         let servers = Servers::of(flavour, 1);

@@ -71,7 +71,7 @@ fn lists_are_answered_in_turn_at_a_limited_rate_and_do_not_hold_up_a_roll_call()
 }
 
 #[test]
-#[ignore = "needs openssl: make test-all"]
+#[ignore = "needs openssl"]
 fn five_loops_of_the_command_get_complete_lists_and_cost_no_leadership() {
     let count = scale().pick(12, 120);
     let duration = Duration::from_secs(scale().pick(3, 60));

@@ -230,7 +230,7 @@ fn first_process(unshare: &Process) -> u32 {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn the_documented_systemd_unit_runs_the_job_on_one_of_two_hosts_as_root() {
     let (nodes, job) = (Nodes::start(Some(PASSWORD)), Job::new());
     let unit = nodes.in_place(&block("ini")).replace("rediss://", "redis://");
@@ -269,7 +269,7 @@ fn the_documented_systemd_unit_runs_the_job_on_one_of_two_hosts_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_killed_unit_with_a_delegated_cgroup_releases_its_lock_as_root() {
     let (nodes, job) = (Nodes::start(Some(PASSWORD)), Job::new());
     let log = job.path().join("log");
@@ -293,7 +293,7 @@ fn a_killed_unit_with_a_delegated_cgroup_releases_its_lock_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn the_documented_hardened_unit_runs_its_job_as_root() {
     let hardening = std::fs::read_to_string("examples/hosts/hardening.conf").unwrap();
     // The unit allows no Unix sockets, so its node runs on the host itself.
@@ -379,7 +379,7 @@ impl Image {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn the_documented_image_runs_the_job_in_one_of_its_containers_as_root() {
     let (nodes, job) = (Nodes::start(None), Job::new());
     let image = Image::build(&job);

@@ -143,7 +143,7 @@ fn a_frozen_process_tree_writes_at_most_one_late_line() {
 /// Reported against another project: <https://github.com/Graylog2/graylog2-server/issues/27382>
 /// Reported against another project: <https://github.com/pgdogdev/helm/issues/97>
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn shutdown_keeps_its_bound_when_everything_hangs_as_root() {
     let nodes = Servers::start(3);
     let hook = "sh -c 'trap \"\" TERM; sleep 600'";
@@ -195,7 +195,7 @@ fn shutdown_keeps_its_bound_when_everything_hangs_as_root() {
 }
 
 #[test]
-#[ignore = "needs a build with mutants: make test-all"]
+#[ignore = "needs a build with mutants"]
 fn a_panic_kills_the_child_first() {
     let nodes = Servers::start(1);
     let witness = Witness::new();

@@ -70,7 +70,7 @@ impl Scene {
 
 /// Reported against another project: <https://github.com/multikernel/sandlock/issues/238>
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn a_wrapper_that_is_killed_leaves_nothing_behind() {
     let nodes = Servers::start(1);
     std::thread::scope(|scope| {
@@ -94,7 +94,7 @@ fn a_wrapper_that_is_killed_leaves_nothing_behind() {
 }
 
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn a_wrapper_that_is_stopped_does_not_keep_its_child_alive() {
     let nodes = Servers::start(1);
     std::thread::scope(|scope| {
@@ -125,7 +125,7 @@ fn a_wrapper_that_is_stopped_does_not_keep_its_child_alive() {
 }
 
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn a_watchdog_that_is_killed_or_stopped_is_replaced_by_the_wrapper() {
     let nodes = Servers::start(1);
     std::thread::scope(|scope| {
@@ -165,7 +165,7 @@ fn a_watchdog_that_is_killed_or_stopped_is_replaced_by_the_wrapper() {
 
 /// Reported against another project: <https://github.com/hashicorp/consul/issues/9788>
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn a_child_that_ignores_its_signal_is_dead_before_another_may_lead() {
     let nodes = Servers::start(3);
     std::thread::scope(|scope| {
@@ -202,7 +202,7 @@ fn a_child_that_ignores_its_signal_is_dead_before_another_may_lead() {
 
 /// Reported against another project: <https://github.com/hashicorp/consul/issues/2489>
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn no_signal_orphans_the_child() {
     const SIGNALS: [(&str, Signal); 9] = [
         ("TERM", Signal::TERM),
@@ -318,7 +318,7 @@ fn a_loss_during_the_start_of_the_child_kills_no_other_process() {
 
 /// Reported against another project: <https://github.com/krallin/tini/issues/95>
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn as_pid_1_the_wrapper_reaps_and_kills_orphans_as_root() {
     let nodes = Servers::start(1);
     let witness = Witness::new();
@@ -352,7 +352,7 @@ fn as_pid_1_the_wrapper_reaps_and_kills_orphans_as_root() {
 
 /// Reported against another project: <https://github.com/F1bonacc1/process-compose/issues/520>
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn a_child_that_ignores_termination_signals_is_killed_with_its_group() {
     let nodes = Servers::start(1);
     let name = "child that ignores signals";

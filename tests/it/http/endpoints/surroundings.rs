@@ -19,7 +19,7 @@ fn the_stream_disables_proxy_buffering() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn users_that_a_namespace_does_not_map_cannot_use_control_as_root() {
     let (nodes, directory, port) = (Servers::start(1), TempDir::new(), Port::claim());
     // A copy that another user can run.

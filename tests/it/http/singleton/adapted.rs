@@ -36,7 +36,7 @@ fn committed(postgres: &Postgres) -> usize {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries: make soak"]
+#[ignore = "needs PostgreSQL and Python's libraries"]
 fn a_job_of_a_minute_commits_each_slot_once_through_faults() {
     let postgres = database();
     let nodes = Servers::start(3);
@@ -55,7 +55,7 @@ fn a_job_of_a_minute_commits_each_slot_once_through_faults() {
 
 /// The work outlasts the idle timeout of a poll. The successor's wait and its work together outlast the limit.
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries: make test-all"]
+#[ignore = "needs PostgreSQL and Python's libraries"]
 fn a_successor_that_waited_on_the_fence_gets_its_whole_time() {
     let postgres = database();
     let nodes = Servers::start(1);
@@ -71,7 +71,7 @@ fn a_successor_that_waited_on_the_fence_gets_its_whole_time() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries: make test-all"]
+#[ignore = "needs PostgreSQL and Python's libraries"]
 fn hanging_work_and_a_silent_database_end_the_process_but_short_work_does_not() {
     let postgres = database();
     let nodes = Servers::start(1);
@@ -97,7 +97,7 @@ fn hanging_work_and_a_silent_database_end_the_process_but_short_work_does_not() 
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries: make test-all"]
+#[ignore = "needs PostgreSQL and Python's libraries"]
 fn two_schedules_with_their_own_names_each_run_every_slot() {
     let postgres = database();
     let nodes = Servers::start(1);
@@ -120,7 +120,7 @@ fn two_schedules_with_their_own_names_each_run_every_slot() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries: make test-all"]
+#[ignore = "needs Python's libraries"]
 fn the_consumer_passes_on_any_bytes_with_the_token_and_skips_a_trimmed_message() {
     let nodes = Servers::start(1);
     let sidecar = leader(&nodes);

@@ -78,13 +78,13 @@ fn rejects_late_writes(database: &Database) {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL: make test-all"]
+#[ignore = "needs PostgreSQL"]
 fn postgresql_rejects_late_writes_at_every_isolation_level() {
     rejects_late_writes(&Database::postgresql());
 }
 
 #[test]
-#[ignore = "needs MariaDB: make test-all"]
+#[ignore = "needs MariaDB"]
 fn mariadb_rejects_late_writes_at_every_isolation_level() {
     rejects_late_writes(&Database::mariadb());
 }

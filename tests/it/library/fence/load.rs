@@ -155,13 +155,13 @@ fn loses_no_update(database: &Database) {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL: make test-all"]
+#[ignore = "needs PostgreSQL"]
 fn postgresql_loses_no_update_while_the_leader_changes() {
     loses_no_update(&Database::postgresql());
 }
 
 #[test]
-#[ignore = "needs MariaDB: make test-all"]
+#[ignore = "needs MariaDB"]
 fn mariadb_loses_no_update_while_the_leader_changes() {
     loses_no_update(&Database::mariadb());
 }

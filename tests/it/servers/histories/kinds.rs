@@ -42,7 +42,7 @@ fn a_fake_without_replicas_and_without_master_replid_has_no_vote() {
 }
 
 #[test]
-#[ignore = "needs Valkey: make test-all"]
+#[ignore = "needs Valkey"]
 fn a_valkey_sentinel_is_recognised() {
     let (directory, port) = (TempDir::new(), Port::claim());
     let mut command = Command::new(cache().join("valkey-9/valkey-server"));
@@ -86,7 +86,7 @@ fn an_imitated_server_that_lets_another_client_into_a_script_grants_nothing() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn without_unsubscribe_permission_an_ending_election_keeps_the_other_subscriptions() {
     for flavour in Flavour::ALL {
         let nodes = Servers::of(flavour, 1);
@@ -114,7 +114,7 @@ fn the_permissions_that_doctor_prints_include_unsubscribe() {
 }
 
 #[test]
-#[ignore = "needs the clock shim: make test-all"]
+#[ignore = "needs the clock shim"]
 fn a_pinned_certificate_needs_no_ca_and_no_name() {
     const WEEK: i64 = 7 * 24 * 3600 * 1_000_000;
     let certificates = Certificates::generate();

@@ -18,7 +18,7 @@ fn a_confusable_name_keeps_its_key_and_causes_a_warning() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn leaders_in_two_databases_are_both_warned() {
     const WARNING: &str = "lock in two databases";
     let nodes = Flavour::ALL.map(server);

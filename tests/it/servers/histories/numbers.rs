@@ -50,7 +50,7 @@ fn no_script_passes_a_lua_number_to_a_command() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey: make test-all"]
+#[ignore = "needs Redis 6.2 and Valkey"]
 fn a_state_with_an_exponent_heals() {
     for node in Flavour::ALL.map(server) {
         let info = node.cli(&["INFO", "server"]).text();

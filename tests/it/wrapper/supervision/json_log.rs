@@ -10,7 +10,7 @@ fn assert_only_json(replica: &Replica) {
 }
 
 #[test]
-#[ignore = "needs the host to itself: make test-all"]
+#[ignore = "needs the host to itself"]
 fn a_late_watchdog_logs_only_json() {
     let nodes = Servers::start(1);
     let replica = options("late", "a", &nodes.urls()).args(["--on-elected", "true", "--hook-timeout", "1ms"]).start();

@@ -111,13 +111,13 @@ enum End {
 const ENDS: [End; 5] = [End::Term, End::NoQuorum, End::KillWrapper, End::KillWatchdog, End::KillBoth];
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn jobs_never_overlap_without_cap_kill_as_root() {
     Fixture::new("").assert_no_overlap("without CAP_KILL", WITHOUT_KILL, &format!("exec {AS_NOBODY} ./witness lines"));
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn jobs_never_overlap_with_hidden_processes_as_root() {
     let launcher = format!("{} {AS_NOBODY}", with_mount("-t proc -o hidepid=2 proc /proc"));
     // A process is hidden from a user who cannot read its executable.
@@ -125,7 +125,7 @@ fn jobs_never_overlap_with_hidden_processes_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn jobs_never_overlap_with_file_capabilities_as_root() {
     let fixture = Fixture::new("");
     // Revision 2, effective, with CAP_NET_BIND_SERVICE permitted.
@@ -135,7 +135,7 @@ fn jobs_never_overlap_with_file_capabilities_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn jobs_never_overlap_under_a_seccomp_filter_without_pidfd_as_root() {
     let source = repository().join("tests/it/wrapper/supervision/without_pidfd.c");
     let build = format!("gcc -o filter {}", quoted(source));
@@ -149,7 +149,7 @@ fn jobs_never_overlap_with_a_daemon_in_its_own_session() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn with_no_way_to_kill_it_warns_or_ends_its_container_as_root() {
     let fixture = Fixture::new("");
     let launcher = format!("{} {WITHOUT_KILL}", with_mount("-t tmpfs tmpfs /sys/fs/cgroup"));
@@ -168,7 +168,7 @@ fn with_no_way_to_kill_it_warns_or_ends_its_container_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn the_lock_is_kept_while_a_process_survives_kill_as_root() {
     // Like sudo, `switch` runs the job as another user, here an unprivileged one.
     let fixture = Fixture::new("install -o 65533 -m 4755 \"$(command -v setpriv)\" switch");
@@ -190,7 +190,7 @@ fn the_lock_is_kept_while_a_process_survives_kill_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn the_lock_of_a_dead_wrapper_is_not_released_while_a_process_survives_kill_as_root() {
     for mutant in ["", "ReaperTrustsWatchdogExit"] {
         let install = format!("install {} redleader", mutant_binary("redleader").display());
@@ -210,7 +210,7 @@ fn the_lock_of_a_dead_wrapper_is_not_released_while_a_process_survives_kill_as_r
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn the_cgroup_changes_no_process_id_or_mount_and_is_removed_as_root() {
     let fixture = Fixture::new("");
     let leader = fixture.replica("a", fixture.nodes[0].url(), WITHOUT_KILL, "exec ./witness lines").start();
@@ -257,7 +257,7 @@ fn killing_a_job_by_name_leaves_no_worker() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn killing_a_job_by_the_name_of_its_unit_leaves_no_worker_as_root() {
     let unit = ControlGroup::new("nightly-report.service");
     kill_by_name(&format!("sh -c 'echo $$ >{}/cgroup.procs; exec \"$@\"' sh", unit.path().display()));

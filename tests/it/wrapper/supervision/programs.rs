@@ -65,7 +65,7 @@ fn alongside_the_default_replica(script: &str) -> (Vec<String>, bool) {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn commands_inside_a_job_reach_its_own_replica_or_none_as_root() {
     let (printed, is_undisturbed) = alongside_the_default_replica(
         "$RL run --lock job --listen off --control off -- sh -c '$RL resign >&2; echo $?'; \
@@ -78,7 +78,7 @@ fn commands_inside_a_job_reach_its_own_replica_or_none_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: make test-all"]
+#[ignore = "needs root"]
 fn a_job_that_runs_once_does_without_the_default_port_as_root() {
     let (printed, _) = alongside_the_default_replica("$RL run --lock job --wait-at-most 0s -- echo ran");
     assert_eq!(printed, ["ran"]);
