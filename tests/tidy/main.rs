@@ -8,3 +8,4 @@ mod other_systems;
 mod packages;
 mod rules;
 mod source;
+mod suites;

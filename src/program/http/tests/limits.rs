@@ -3,6 +3,7 @@
 use tokio::net::TcpSocket;
 
 use super::*;
+use crate::program::http::files::MAX_CONNECTIONS;
 
 #[tokio::test]
 async fn other_paths_methods_and_bodies_are_rejected() {
