@@ -181,6 +181,11 @@ pub fn seconds_since(began: u64) -> f64 {
     Duration::from_millis(boot_ms() - began).as_secs_f64()
 }
 
+/// Returns true if the cluster has the oldest version that the charts support.
+pub fn is_oldest_kubernetes() -> bool {
+    setting("KUBERNETES").is_some_and(|version| version == "oldest")
+}
+
 /// Returns the package's directory.
 pub fn package() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

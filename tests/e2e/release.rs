@@ -12,7 +12,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::caller::{TIMEOUT, call};
-use crate::cluster::{Cluster, IMAGE, NODE, WEB, feed, must_succeed, package};
+use crate::cluster::{Cluster, IMAGE, NODE, WEB, feed, is_oldest_kubernetes, must_succeed, package};
 use crate::pod::{self, address, condition, name, report, signal, slow_report, wait_for_process};
 use test_support::wait::{boot_ms, eventually, let_time_pass, wait_until};
 
@@ -21,6 +21,9 @@ pub const LONG: Duration = Duration::from_secs(120);
 
 /// A single Redis node, for cases that do not test the quorum. Each pod costs seconds of CPU time.
 pub const ONE_NODE: &str = "nodes.count=1";
+
+/// The test default, because most cases test the routing by label or readiness, which the proxy would cover up.
+pub const NO_PROXY: &str = "proxy.enabled=false";
 
 /// Values that enable all publishers, in the default mode `label`.
 pub const PUBLISHED: [&str; 5] =
@@ -51,8 +54,14 @@ impl<'a> Release<'a> {
             format!("app.image={WEB}"),
             "app.imagePullPolicy=Never".into(),
             format!("fullnameOverride={name}"),
+            NO_PROXY.into(),
         ]
         .into();
+        // Kubernetes 1.29 has no admission policies.
+        if is_oldest_kubernetes() {
+            all.push("admissionPolicy.enabled=false".into());
+        }
+
         all.extend(values.iter().map(|value| (*value).to_owned()));
         Self { cluster, name: name.to_owned(), values: all, files: Vec::new() }
     }
@@ -64,6 +73,11 @@ impl<'a> Release<'a> {
         release.install();
         let leader = release.settle(replicas);
         (release, leader)
+    }
+
+    /// Removes the default [`NO_PROXY`], so that a values file, a documented command or the chart decides.
+    pub fn leave_proxy_unset(&mut self) {
+        self.values.retain(|value| value != NO_PROXY);
     }
 
     /// Adds a values file with this YAML or JSON text.

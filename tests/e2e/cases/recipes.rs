@@ -106,6 +106,7 @@ fn on_one_node(cluster: &Cluster) {
 fn prepare<'a>(cluster: &'a Cluster, name: &str, app: App, values: &[&str]) -> Release<'a> {
     let image = format!("app.image={}", app.image(cluster));
     let mut release = Release::new(cluster, name, &[&image]);
+    release.leave_proxy_unset();
     if matches!(app, App::Pushgateway) {
         release.values.push(format!("app.command={{/bin/pushgateway,{CHEAP_PUSHES}}}"));
     }

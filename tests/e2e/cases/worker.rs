@@ -30,6 +30,7 @@ fn schedule_survives_a_broken_rollout(cluster: &Cluster) {
     script("cluster", &["import", &image_archive()]);
     let schedule = format!("app.env[0].value=* * * * * */{SLOT_SECONDS}");
     let mut release = Release::new(cluster, "worker", &[ONE_NODE, "app.image=localhost/my-worker:1", &schedule]);
+    release.leave_proxy_unset();
     release.files.push(package().join("examples/singleton/values.yaml"));
 
     // The guide's prerequisites.

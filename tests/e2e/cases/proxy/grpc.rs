@@ -27,6 +27,7 @@ const ROUTES: [&str; 2] = ["kube-proxy", "Traefik"];
 
 pub fn deletion_and_rollout(cluster: &Cluster) {
     let mut release = prepare(cluster, "proxy-grpc", &[]);
+    release.leave_proxy_unset();
     release.files.push(package().join("examples/apps/grpc.yaml"));
     let traefik = Traefik::start(cluster, &release.name);
     let witness = Witness::start(cluster, &release.name, "redleader");
