@@ -18,7 +18,16 @@ image: {repository: redleader, tag: "", digest: "", pullPolicy: ""}
 # With `wrap.enabled`, `redleader.env` reads the probes instead, and `env` for `$(NAME)` in their commands.
 app: {image: "", command: [], port: null, ports: [], resources: {}, serviceAccountToken: false}
 # The proxy requires the templates that README.md lists for it.
-proxy: {enabled: false, protocol: http, maxConnections: null, drainTimeout: "", startupCheck: "", routingDelay: ""}
+proxy:
+  enabled: null
+  protocol: http
+  port: null
+  forwardedFor: ""
+  appAddress: ""
+  maxConnections: null
+  drainTimeout: ""
+  startupCheck: ""
+  routingDelay: ""
 replicasService: {type: ClusterIP, labels: {}, annotations: {}, spec: {}}
 ingress: {enabled: false, className: "", annotations: {}, hosts: [], tls: [], backend: ""}
 httpRoute: {enabled: false, annotations: {}, parentRefs: [], hostnames: [], rules: [], backend: ""}
@@ -57,6 +66,7 @@ stopTimeout: 10s
 terminationGracePeriodSeconds: null
 publish: {label: false, condition: false, lease: "", events: false, deletionCost: null}
 rbac: {create: true, rules: []}
+admissionPolicy: {enabled: null}
 serviceAccount: {create: true, name: "", annotations: {}}
 pdb: {enabled: null}
 allReplicasStopped: false

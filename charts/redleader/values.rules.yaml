@@ -17,7 +17,6 @@ defaults:
     spread: ScheduleAnyway
   service: {type: ClusterIP}
   networkPolicy: {enabled: false}
-  admissionPolicy: {enabled: false}
   monitoring:
     podMonitor: {enabled: false, interval: 15s}
     serviceMonitor: {enabled: false, interval: 15s}
@@ -32,7 +31,7 @@ defaults:
 rules:
   - {form: condition, values: [enabled]}
   - form: switch
-    values: [autoscaled, nodes.persistence.enabled, networkPolicy.enabled, admissionPolicy.enabled, wait.enabled, labelLeader.enabled,
+    values: [autoscaled, nodes.persistence.enabled, networkPolicy.enabled, wait.enabled, labelLeader.enabled,
       monitoring.podMonitor.enabled, monitoring.serviceMonitor.enabled, monitoring.rules.enabled, monitoring.dashboards.enabled]
   - {form: notSwitch, values: [app.image, nodes.image, priorityClassName, nodes.priorityClassName, nodes.persistence.storageClassName]}
   - {form: image, values: [app.image, nodes.image]}

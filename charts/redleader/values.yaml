@@ -14,8 +14,8 @@ app:
   # The port on which the app serves requests. Without a port, no Service is created.
   port: null
   # Additional ports. Each has a `name` and a `port`, and optionally `servicePort`, `protocol`, `appProtocol` and
-  # `proxy`. `proxy` is `http`, `tcp`, or `none` to bypass the proxy. It defaults to `http` if `appProtocol` is `http` or
-  # `kubernetes.io/ws`, and otherwise to `tcp`, regardless of the port's name and of `proxy.protocol`.
+  # `proxy`. With the proxy, a TCP port needs `proxy`: `http`, `tcp`, or `none` to bypass it. It defaults to `http` only if
+  # `appProtocol` is `http` or `kubernetes.io/ws`.
   ports: []
   # The app's environment variables.
   env: []
@@ -36,8 +36,8 @@ app:
   readinessProbe: {}
   # The app's liveness probe. With `wrap.enabled` the leader runs it, and stops the app and hands over if it fails.
   livenessProbe: {}
-  # The app's lifecycle hooks. Not allowed with `wrap.enabled`. With `proxy.enabled`, a `preStop` hook must first
-  # request `/drained`.
+  # The app's lifecycle hooks. Not allowed with `wrap.enabled`. With the proxy in mode `label`, a `preStop` hook replaces
+  # the one that delays the app's SIGTERM until a handover has ended.
   lifecycle: {}
   # The app's security context. The default complies with Pod Security `restricted`; null omits it.
   securityContext:
@@ -80,10 +80,22 @@ mode: ""
 
 proxy:
   # Route the Service through redleader's proxy, which passes requests only to the leader's app. In mode `label`, it also
-  # holds them during a handover. Requires a port, and is rejected in mode `all`. docs/guides/proxy.md describes it.
-  enabled: false
+  # holds them during a handover. You must set this if only the leader may serve a TCP port, except with `wrap.enabled`.
+  # Choose false only if the app closes its connections when it stops leading. docs/guides/proxy.md describes the proxy.
+  enabled: null
   # The protocol of `app.port` only: `http` for plain HTTP/1.1 and WebSocket, or `tcp` for TLS, gRPC and databases.
+  # On a `tcp` port, the app sees its own pod as every client.
   protocol: http
+  # The proxy port of `app.port`. If a Service of your own has a number as its `targetPort`, set that number here, and
+  # move the app to another port. Defaults to 9080, or the next free port.
+  port: null
+  # `append` adds the address of the proxy's client to `X-Forwarded-For`, and `keep` leaves the header as it arrives. You
+  # must set this with `ingress.enabled` or `httpRoute.enabled`. Otherwise it defaults to `append`.
+  forwardedFor: ""
+  # By default, the proxy connects to a local address other than its source address, so that the app does not take remote
+  # clients for local ones. `pod` connects to the pod's IP, for an app that rejects loopback connections or has virtual
+  # hosts by IP. A rule such as Apache's `Require local` then admits every client.
+  appAddress: ""
   # Maximum number of connections that each replica's proxy accepts. Defaults to 10000.
   maxConnections: null
   # Time for which a handover waits for requests in flight. The app gets its whole `stopTimeout` afterwards, and with
@@ -452,8 +464,10 @@ networkPolicy:
 
 admissionPolicy:
   # Restrict the pods' service account to changing the role of its own pod and of a former leader. Creates
-  # cluster-scoped objects, and requires Kubernetes 1.30.
-  enabled: false
+  # cluster-scoped objects, and requires Kubernetes 1.30. Defaults to true if the chart's Role lets the pods patch pods.
+  # You must set it if the policy could restrict others: with `app.serviceAccountToken`, `wrap.enabled`, `rbac.rules`, or
+  # without `serviceAccount.create`.
+  enabled: null
 
 # The pods' security context; the default complies with Pod Security `restricted`. null omits it.
 podSecurityContext:

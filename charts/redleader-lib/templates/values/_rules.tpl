@@ -47,7 +47,7 @@ defaults:
   app: {image: ""}
   wrap: {enabled: false, exitOnFailure: false}
   appReady: {detect: true}
-  proxy: {enabled: false, protocol: http}
+  proxy: {protocol: http}
   replicasService: {type: ClusterIP}
   ingress: {enabled: false}
   httpRoute: {enabled: false}
@@ -57,6 +57,7 @@ defaults:
   publish: {}
   pdb: {}
   rbac: {create: true}
+  admissionPolicy: {}
   serviceAccount: {create: true}
   clockMargin: 10%
   stopTimeout: 10s
@@ -123,7 +124,7 @@ rules:
   values: [openshift, rolloutHandover, wrap.enabled, wrap.exitOnFailure, proxy.enabled, appReady.detect,
     app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, lease.enabled, pdb.enabled,
     publish.label, publish.condition, publish.events, publish.deletionCost, rbac.create, serviceAccount.create,
-    allReplicasStopped, ingress.enabled, httpRoute.enabled]
+    allReplicasStopped, ingress.enabled, httpRoute.enabled, admissionPolicy.enabled]
   variables: [ALLOW_UNSEEN_FAILOVER, EXIT_ON_FAILURE, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
 - form: notSwitch
   values: [lease.name, publish.lease, redis.username, redis.existingSecret, redis.tls.existingSecret,
@@ -218,7 +219,7 @@ rules:
 - form: number
   from: 1
   to: 65535
-  values: [app.port, "app.ports[].port", "app.ports[].servicePort", service.port]
+  values: [app.port, "app.ports[].port", "app.ports[].servicePort", service.port, proxy.port]
   must: 'be a port number from %d to %d, such as 8080, and not a name'
 - {form: number, to: 255, variables: [IF_HELD]}
 - values: ["app.ports[].name"]
@@ -303,7 +304,8 @@ rules:
 - {values: [strategy.type], oneOf: [Recreate, RollingUpdate]}
 - {values: ["app.ports[].protocol"], oneOf: [TCP, UDP, SCTP]}
 - {values: [proxy.protocol], oneOf: [http, tcp]}
-- {variables: [PROXY_FORWARDED_FOR], oneOf: [append, keep]}
+- {values: [proxy.forwardedFor], variables: [PROXY_FORWARDED_FOR], oneOf: [append, keep]}
+- {values: [proxy.appAddress], oneOf: [pod]}
 - {values: ["app.ports[].proxy"], oneOf: [http, tcp, none]}
 - {values: [replicasService.type], oneOf: [ClusterIP, NodePort, LoadBalancer]}
 - {values: [ingress.backend, httpRoute.backend], oneOf: [replicas, leader]}
