@@ -7,3 +7,6 @@ ingress:
     alb.ingress.kubernetes.io/target-type: ip
     alb.ingress.kubernetes.io/healthcheck-port: "9797"
     alb.ingress.kubernetes.io/healthcheck-path: /routez
+proxy:
+  # The app gets X-Forwarded-For as the load balancer wrote it, without a further hop.
+  forwardedFor: keep

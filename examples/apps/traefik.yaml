@@ -5,6 +5,9 @@ ingress:
   hosts: [{host: app.example.com}]
   annotations:
     traefik.ingress.kubernetes.io/router.middlewares: apps-redleader@kubernetescrd
+proxy:
+  # The app gets X-Forwarded-For as Traefik wrote it, without a further hop.
+  forwardedFor: keep
 replicasService:
   annotations:
     traefik.ingress.kubernetes.io/service.serverstransport: apps-redleader@kubernetescrd

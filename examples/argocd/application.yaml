@@ -24,6 +24,8 @@ spec:
           port: 8080
           readinessProbe:
             httpGet: {port: 8080, path: /ready}
+        # Clients follow the leader. docs/guides/proxy.md lists what that changes for the app.
+        proxy: {enabled: true}
 
         # A sync waits for each hook, and Argo CD starts no other sync meanwhile. With a bad image, either hook would
         # keep it from applying the revert. This one waits for a leader, after all pods have become healthy.
