@@ -1,8 +1,8 @@
 # The values that the named templates read. A chart that depends on this one with the alias `redleader` has them under
-# `.Values.redleader`. The README of the redleader chart documents them. Its `mode` defaults to `label` instead.
-# The routing mode. In mode `label`, your Service must select `redleader.dev/role: leader`. In mode `all`, it
-# selects every replica.
-mode: readiness
+# `.Values.redleader`. The README of the redleader chart documents them.
+# The routing mode, which is required: `label`, `readiness`, `gate` or `all`. In mode `label`, your Service must select
+# `redleader.dev/role: leader`. In mode `all`, it selects every replica.
+mode: ""
 lock: ""
 fullnameOverride: ""
 # Your Deployment or StatefulSet, which upgrades are compared with. Defaults to the Deployment named by

@@ -3,6 +3,8 @@
 
 # The default termination grace period grows with the timers. Other charts may not render the computed period.
 growsTerminationPeriod: true
+# The library has no default, because it cannot know whether another chart's Service selects the role label.
+defaultMode: label
 
 defaults:
   app:

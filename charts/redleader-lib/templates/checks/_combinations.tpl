@@ -36,6 +36,7 @@
   {{- include "redleader.internal.checkProgram" . -}}
   {{- $_ := include "redleader.terminationGracePeriodSeconds" . -}}
   {{- include "redleader.internal.checkRunning" . -}}
+  {{- include "redleader.internal.checkProxyChoice" . -}}
 {{- end -}}
 
 {{/* Rejects overrides of the labels that Services select pods by. */}}

@@ -1,4 +1,28 @@
-{{/* Checks that apply with proxy.enabled. */}}
+{{/* Checks of the proxy's values. */}}
+
+{{/*
+Requires a choice wherever a former leader could keep its clients and the proxy could prevent that. Neither answer is a
+safe default, because the proxy changes the app's ports and the client addresses that it sees.
+*/}}
+{{- define "redleader.internal.checkProxyChoice" -}}
+  {{- $hasTcpPort := false -}}
+  {{- range include "redleader.internal.portsToProxy" . | fromJsonArray -}}
+    {{- if eq (.protocol | default "TCP") "TCP" -}}
+      {{- $hasTcpPort = true -}}
+    {{- end -}}
+  {{- end -}}
+
+  {{- /* A wrapped app's connections end when the wrapper stops it. */ -}}
+  {{- $keepsClients := not (or .Values.wrap.enabled (include "redleader.servesOnAll" .)) -}}
+  {{- $isHeadless := include "redleader.internal.isHeadless" (.Values.service).spec -}}
+  {{- if and .Values.proxy.isUnset $keepsClients $hasTcpPort (not $isHeadless) -}}
+    {{- fail (print
+      "proxy.enabled must be set, because open connections stay with a former leader without the proxy.\n"
+      "Set proxy.enabled=true to make every client follow the leader: see docs/guides/proxy.md. "
+      "If app.port is not plain HTTP/1, add proxy.protocol=tcp; the app then sees its own pod as every client.\n"
+      "Set proxy.enabled=false if the app closes its connections when it stops leading.") -}}
+  {{- end -}}
+{{- end -}}
 
 {{/* Rejects values that cannot work with the proxy. */}}
 {{- define "redleader.internal.checkProxy" -}}
@@ -24,7 +48,7 @@
       "app.lifecycle.preStop would replace the hook that keeps the app running during a handover with "
       "proxy.enabled: remove it, or begin its command with a request to /drained, such as: "
       "http_proxy= wget -qO- $REDLEADER_URL/drained") -}}
-  {{- else if eq (toString ((.Values.service).spec).clusterIP) "None" -}}
+  {{- else if include "redleader.internal.isHeadless" (.Values.service).spec -}}
     {{- fail (print
       "service.spec.clusterIP None cannot be used with proxy.enabled, "
       "because clients of a headless Service connect to the app's own port: leave it out") -}}

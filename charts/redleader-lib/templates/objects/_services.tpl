@@ -16,6 +16,13 @@ endpoint at once, so the leader's Service is empty for them whenever the leader'
   {{- end }}
 {{- end -}}
 
+{{/* True if a Service is headless. It takes the Service's spec, which may be null. */}}
+{{- define "redleader.internal.isHeadless" -}}
+  {{- if contains `"None"` (pick (. | default dict) "clusterIP" "clusterIPs" | toJson) -}}
+    true
+  {{- end -}}
+{{- end -}}
+
 {{/* Returns the name of the Service over all replicas. */}}
 {{- define "redleader.internal.replicasServiceName" -}}
   {{- include "redleader.hostName" . }}-replicas
@@ -38,7 +45,7 @@ can leave it first.
         {{- fail (printf $message $field) }}
       {{- end }}
     {{- end }}
-    {{- if contains `"None"` (pick $spec "clusterIP" "clusterIPs" | toJson) }}
+    {{- if include "redleader.internal.isHeadless" $spec }}
       {{- fail (print
         "replicasService.spec.clusterIP cannot be None, because clients of a headless Service connect to the "
         "app's own port, also on standbys: leave it out") }}

@@ -1,12 +1,23 @@
 {{/* Routing modes, which determine the replicas that get requests. */}}
 
-{{/* Returns the configured mode, or else the running release's mode, or else `label`. */}}
+{{/*
+Returns the configured mode. Only a chart that renders the Service to match has a default, and its release keeps its
+mode.
+*/}}
 {{- define "redleader.internal.mode" -}}
   {{- include "redleader.values" . -}}
   {{- if .Values.mode -}}
     {{- .Values.mode -}}
+  {{- else if .Values.defaultMode -}}
+    {{- (include "redleader.internal.running" . | fromJson).mode | default .Values.defaultMode -}}
   {{- else -}}
-    {{- (include "redleader.internal.running" . | fromJson).mode | default "label" -}}
+    {{- $message := print
+      "mode is required in redleader's values: set it to label if your Service selects redleader.dev/role: leader, "
+      "to readiness or gate if only the leader may be Ready, or to all if every replica serves" -}}
+    {{- with (include "redleader.internal.running" . | fromJson).mode -}}
+      {{- $message = printf "%s; the running pods have mode %s" $message . -}}
+    {{- end -}}
+    {{- fail $message -}}
   {{- end -}}
 {{- end -}}
 
