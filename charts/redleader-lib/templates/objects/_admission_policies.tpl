@@ -70,12 +70,17 @@ granted and revoked together.
 - {apiGroups: [""], resources: [pods], resourceNames: ["limited-by:{{ . }}"], verbs: [update]}
 {{- end -}}
 
-{{/* Returns the policy and binding for marked accounts. Takes the same arguments as `redleader.internal.binding`. */}}
-{{- define "redleader.internal.limitMarked" -}}
+{{/* Matches the service accounts that are marked for the named policy. */}}
+{{- define "redleader.internal.markedAccounts" -}}
   {{- $isMarked := printf
     "authorizer.group('').resource('pods').namespace(request.namespace).name('limited-by:%s').check('update').allowed()"
-    .policy -}}
-  {{- $accounts := printf "%s && %s" (include "redleader.internal.lacksOtherPermission" .) $isMarked -}}
+    . -}}
+  {{- printf "%s && %s" (include "redleader.internal.lacksOtherPermission" .) $isMarked -}}
+{{- end -}}
+
+{{/* Returns the policy and binding for marked accounts. Takes the same arguments as `redleader.internal.binding`. */}}
+{{- define "redleader.internal.limitMarked" -}}
+  {{- $accounts := include "redleader.internal.markedAccounts" .policy -}}
   {{- include "redleader.internal.limitPolicy" (dict "metadata" .metadata "accounts" $accounts) }}
   {{- include "redleader.internal.binding" . }}
 {{- end -}}

@@ -40,6 +40,15 @@
   {{- end }}
 {{- end -}}
 
+{{/* True if `redleader.internal.rules` lets the replicas patch pods or their status. */}}
+{{- define "redleader.internal.patchesPods" -}}
+  {{- $label := include "redleader.internal.publishesLabel" . -}}
+  {{- $condition := include "redleader.internal.publishesCondition" . -}}
+  {{- if or $label $condition .Values.publish.deletionCost -}}
+    true
+  {{- end -}}
+{{- end -}}
+
 {{/* Returns the RBAC rules for a Lease: (list NAME VERB…). RBAC cannot restrict `create` by resource name. */}}
 {{- define "redleader.internal.leaseRules" }}
 - apiGroups: [coordination.k8s.io]
@@ -51,22 +60,46 @@
   verbs: [{{ rest . | join ", " }}]
 {{- end -}}
 
-{{/* Returns the ServiceAccount, Role and RoleBinding. The last two are omitted if no permissions are needed. */}}
+{{/*
+Returns the ServiceAccount, the Role and RoleBinding if permissions are needed, and the admission policy if they include
+patching pods.
+*/}}
 {{- define "redleader.access" -}}
-  {{- include "redleader.internal.accessWith" (dict "context" . "extraRules" "") -}}
+  {{- include "redleader.values" . -}}
+  {{- /* The library cannot see what else uses the account. The mark exempts an account that may update all pods. */ -}}
+  {{- include "redleader.internal.access" (dict "context" . "marksAccount" .Values.rbac.create) -}}
 {{- end -}}
 
-{{/* Returns the objects of `redleader.access`. Takes `context`, and `extraRules` as YAML to add to the Role. */}}
-{{- define "redleader.internal.accessWith" -}}
+{{/*
+Returns the objects of `redleader.access`: (dict "context" CONTEXT "marksAccount" BOOLEAN). The policy recognises the
+service account by a mark in its Role, or else by its name.
+*/}}
+{{- define "redleader.internal.access" -}}
   {{- $context := .context -}}
   {{- include "redleader.values" $context -}}
+  {{- $account := include "redleader.serviceAccountName" $context -}}
+  {{- $rules := include "redleader.internal.rules" $context -}}
+
+  {{- if include "redleader.internal.restrictsPatches" $context }}
+    {{- include "redleader.internal.checkAdmissionPolicy" $context }}
+    {{- $user := printf "system:serviceaccount:%s:%s" $context.Release.Namespace $account }}
+    {{- $accounts := printf "request.userInfo.username == %s" (toJson $user) }}
+    {{- if .marksAccount }}
+      {{- $policy := include "redleader.internal.policyName" $context }}
+      {{- $accounts = include "redleader.internal.markedAccounts" $policy }}
+      {{- $rules = print $rules (include "redleader.internal.mark" $policy) }}
+    {{- end }}
+    {{- include "redleader.internal.releasePolicy" (dict "context" $context "accounts" $accounts) }}
+---
+  {{- end }}
+
   {{- if $context.Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "redleader.metadata" (dict
     "context" $context
-    "name" (include "redleader.serviceAccountName" $context)
+    "name" $account
     "labels" $context.Values.serviceAccount.labels
     "annotations" $context.Values.serviceAccount.annotations) | nindent 2 }}
 # Only the container that calls the API server mounts a token.
@@ -74,7 +107,6 @@ automountServiceAccountToken: false
 ---
   {{- end }}
 
-  {{- $rules := print (include "redleader.internal.rules" $context) .extraRules -}}
   {{- with include "redleader.internal.lease" $context -}}
     {{- $rules = print $rules (include "redleader.internal.leaseRules" (list . "get" "watch" "update")) -}}
   {{- end -}}
@@ -85,7 +117,6 @@ automountServiceAccountToken: false
   {{- if and $context.Values.rbac.create (trim $rules) }}
     {{- $name := include "redleader.fullname" $context -}}
     {{- $metadata := include "redleader.metadata" (dict "context" $context "name" $name) -}}
-    {{- $account := include "redleader.serviceAccountName" $context -}}
     {{- include "redleader.internal.role"
       (dict "context" $context "name" $name "metadata" $metadata "account" $account "rules" $rules) }}
   {{- end }}
