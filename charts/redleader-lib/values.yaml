@@ -11,13 +11,16 @@ workload: {kind: "", name: ""}
 global: {imageRegistry: ""}
 commonLabels: {}
 commonAnnotations: {}
+# Your pods' labels besides those of the selector, by which the proxy's checks find their Services and NetworkPolicies.
+podLabels: {}
 image: {repository: redleader, tag: "", digest: "", pullPolicy: ""}
 # Your chart defines the container. Only the ports, the resources, and the presence of an image and a command are used.
 # `redleader.appProbes` also reads `startupProbe`, `readinessProbe`, `livenessProbe` and `lifecycle`.
 # In the modes `readiness` and `all`, the sidecar runs the first two as well.
 # With `wrap.enabled`, `redleader.env` reads the probes instead, and `env` for `$(NAME)` in their commands.
 app: {image: "", command: [], port: null, ports: [], resources: {}, serviceAccountToken: false}
-# The proxy requires the templates that README.md lists for it.
+# You must set `enabled` if only the leader may serve a TCP port, except with `wrap.enabled`. The proxy requires the
+# templates that README.md lists for it.
 proxy:
   enabled: null
   protocol: http

@@ -86,11 +86,12 @@ proxy:
   # The protocol of `app.port` only: `http` for plain HTTP/1.1 and WebSocket, or `tcp` for TLS, gRPC and databases.
   # On a `tcp` port, the app sees its own pod as every client.
   protocol: http
-  # The proxy port of `app.port`. If a Service of your own has a number as its `targetPort`, set that number here, and
-  # move the app to another port. Defaults to 9080, or the next free port.
+  # The proxy port of the first proxied port. If a Service of your own has a number as its `targetPort`, set that number
+  # here, and move the app to another port; `service.port` keeps the number of the chart's Service. Defaults to 9080, or
+  # the next free port.
   port: null
   # `append` adds the address of the proxy's client to `X-Forwarded-For`, and `keep` leaves the header as it arrives. You
-  # must set this with `ingress.enabled` or `httpRoute.enabled`. Otherwise it defaults to `append`.
+  # must set this if `ingress` or `httpRoute` leads to an `http` port. Otherwise it defaults to `append`.
   forwardedFor: ""
   # By default, the proxy connects to a local address other than its source address, so that the app does not take remote
   # clients for local ones. `pod` connects to the pod's IP, for an app that rejects loopback connections or has virtual
@@ -146,6 +147,7 @@ ingress:
   # The TLS certificates. Each has a `secretName` and `hosts`.
   tls: []
   # The Service to point to: `replicas` or `leader`. Defaults to `replicas` with `proxy.enabled`, and else to `leader`.
+  # After you turn the proxy on, that default takes effect at the first upgrade in which all running pods have it.
   # In mode `all`, the route reaches every replica, and `leader` is rejected.
   backend: ""
 

@@ -29,8 +29,13 @@ lifecycle: {}
 
 # The values of the library chart.
 redleader:
-  # `label`, `readiness` or `all`. Always set it, because Helm can lose a library's defaults.
+  # `label`, `readiness` or `all`.
   mode: label
+  proxy:
+    # Every client follows the leader, also on an open connection. In mode `all`, set this to false.
+    enabled: true
+    # `http` for plain HTTP/1, or `tcp`, with which the app sees its own pod as every client.
+    protocol: http
   image:
     repository: registry.example/redleader
   redis:

@@ -100,28 +100,32 @@ The proxy passes requests to the app only on the leader, so clients follow the l
   "During a handover it holds them, and then forwards them to the new leader." }}
   {{- end }}
   {{- range include "redleader.internal.proxiedPorts" $ | fromJsonArray }}
-    {{- $behaviour := "TCP; a handover closes open connections" }}
+    {{- $behaviour := "TCP; a handover closes open connections, and the app sees its own pod as every client" }}
     {{- if eq .proxy "http" }}
       {{- $behaviour = "plain HTTP/1.1; clients keep their connections" }}
     {{- end }}
   {{ .name }}: proxy port {{ int64 .proxyPort }}, app port {{ int64 .port }}, {{ $behaviour }}
   {{- end }}
-{{ print "Point ingress controllers to the Service " (include "redleader.internal.replicasServiceName" .) ", "
-  "as the values ingress and httpRoute do: see docs/guides/high-availability.md." }}
 {{ print "A Service of your own needs the port's name as its targetPort, such as targetPort: "
   (include "redleader.internal.proxiedPorts" . | fromJsonArray | first).name "." }}
-{{ print "The app's port number bypasses the proxy, and a deleted leader's app then serves alongside its successor: "
-  "see docs/guides/proxy.md." }}
+{{ print "Point ingress controllers to the Service " (include "redleader.internal.replicasServiceName" .) ", "
+  "as the values ingress and httpRoute do: see docs/guides/high-availability.md." }}
+  {{- range $key := list "ingress" "httpRoute" }}
+    {{- if include "redleader.internal.routeAwaitsProxy" (dict "context" $ "key" $key) }}
+{{ print "The " $key " stays with the leader's Service while pods without the proxy run. "
+  "The first `helm upgrade` after this rollout moves it, even if that changes no value." }}
+    {{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/* Explains what a handover does to connections that go directly to the app. */}}
 {{- define "redleader.internal.withoutProxyNote" -}}
 {{ print "The Service then rejects new connections for about " (include "redleader.internal.handoverDelay" .) " "
   "(handoverDelay), and afterwards sends them to the new leader." }}
-
-WARNING: Open connections, such as HTTP keep-alive or gRPC, stay with the former leader.
-Both pods serve requests until your app closes those connections: see docs/guides/sidecar.md#open-connections.
-With `--set proxy.enabled=true`, only the leader's app gets requests: see docs/guides/proxy.md.
+  {{- if not .Values.wrap.enabled }}
+{{ print "Without proxy.enabled, your app must close its connections when it stops leading: "
+  "see docs/guides/sidecar.md#open-connections." }}
+  {{- end }}
 {{- end -}}
 
 {{/* Explains the consequences if standbys are not Ready. */}}

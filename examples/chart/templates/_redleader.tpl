@@ -6,13 +6,14 @@ The library cannot read your templates, so this tells it about your names, your 
   {{- $values := deepCopy .Values.redleader -}}
   {{- $_ := set $values "fullnameOverride" (include "my-app.fullname" .) -}}
   {{- $_ := set $values "serviceAccount" (pick .Values.serviceAccount "create" "name" "annotations") -}}
+  {{- $podLabels := merge (dict "app.kubernetes.io/component" "replica") (.Values.podLabels | default dict) -}}
+  {{- $_ := set $values "podLabels" $podLabels -}}
 
   {{- $app := pick .Values "resources" "startupProbe" "readinessProbe" "livenessProbe" "lifecycle" -}}
   {{- $_ := set $app "image" .Values.image.repository -}}
-  {{- $_ := set $app "ports" (list (dict "name" "http" "port" .Values.service.port "proxy" "http")) -}}
+  {{- $port := dict "name" "http" "port" .Values.service.port "proxy" (($values.proxy).protocol | default "http") -}}
+  {{- $_ := set $app "ports" (list $port) -}}
   {{- $_ := set $values "app" $app -}}
-
-  {{- $_ := required "set redleader.mode to label, readiness or all" $values.mode -}}
 
   {{- $labels := include "my-app.selectorLabels" . | fromYaml -}}
   {{- $_ := set . "SelectorLabels" $labels -}}

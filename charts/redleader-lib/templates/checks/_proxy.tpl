@@ -28,7 +28,7 @@ safe default, because the proxy changes the app's ports and the client addresses
 {{- define "redleader.internal.checkProxy" -}}
   {{- $ports := include "redleader.internal.proxiedPorts" . | fromJsonArray -}}
   {{- $peer := include "redleader.internal.peerPort" . -}}
-  {{- $preStop := (.Values.app.lifecycle).preStop -}}
+  {{- $usedPorts := include "redleader.internal.usedPorts" . | fromJsonArray -}}
 
   {{- if not $ports -}}
     {{- fail (print
@@ -38,16 +38,16 @@ safe default, because the proxy changes the app's ports and the client addresses
     {{- $message :=
       "listen uses port %s, which is the peer port with proxy.enabled: set listen to another one, such as :9799" -}}
     {{- fail (printf $message $peer) -}}
-  {{- else if has $peer (include "redleader.internal.usedPorts" . | fromJsonArray) -}}
+  {{- else if has $peer $usedPorts -}}
     {{- $message := print
       "port %s is the peer port with proxy.enabled: "
       "use another one in app.port, app.ports, the app's probes and the pod's other containers" -}}
     {{- fail (printf $message $peer) -}}
-  {{- else if and $preStop (not (contains "/drained" (toJson $preStop))) -}}
-    {{- fail (print
-      "app.lifecycle.preStop would replace the hook that keeps the app running during a handover with "
-      "proxy.enabled: remove it, or begin its command with a request to /drained, such as: "
-      "http_proxy= wget -qO- $REDLEADER_URL/drained") -}}
+  {{- else if has (toString .Values.proxy.port) (append $usedPorts $peer) -}}
+    {{- $message := print
+      "proxy.port %v is already a port of the app, its probes or hooks, another container or redleader: "
+      "move that to another port, or change proxy.port" -}}
+    {{- fail (printf $message .Values.proxy.port) -}}
   {{- else if include "redleader.internal.isHeadless" (.Values.service).spec -}}
     {{- fail (print
       "service.spec.clusterIP None cannot be used with proxy.enabled, "
@@ -79,10 +79,45 @@ safe default, because the proxy changes the app's ports and the client addresses
         "app.ports has the %s port %s, and proxy.enabled supports only TCP: give the port proxy: "
         "none, or turn the proxy off" -}}
       {{- fail (printf $message .protocol .name) -}}
+    {{- else if not .proxy -}}
+      {{- $message := print
+        "app.ports needs a protocol for the port %s with proxy.enabled: give it proxy: http for plain HTTP/1, "
+        "proxy: none to bypass the proxy, or proxy: tcp, with which the app sees its own pod as every client" -}}
+      {{- fail (printf $message .name) -}}
     {{- else if and (eq .proxy "http") (regexMatch $notPlainHttp (toString .appProtocol)) -}}
       {{- $message :=
         "app.ports has proxy: http for the port %s, but its appProtocol %s is not plain HTTP/1.1: use proxy: tcp" -}}
       {{- fail (printf $message .name .appProtocol) -}}
+    {{- end -}}
+  {{- end -}}
+
+  {{- include "redleader.internal.checkForwardedFor" . -}}
+  {{- include "redleader.internal.checkOtherObjects" . -}}
+{{- end -}}
+
+{{/*
+Requires a choice for `X-Forwarded-For` behind a route. `append` makes every visitor look internal to an app that trusts
+one hop, and `keep` lets a client that reaches the proxy directly forge its address.
+*/}}
+{{- define "redleader.internal.checkForwardedFor" -}}
+  {{- $routedPort := include "redleader.internal.ports" . | fromJsonArray | first -}}
+  {{- $proxiedPort := include "redleader.internal.proxiedPorts" . | fromJsonArray | first -}}
+  {{- $routesToHttpProxy := and (eq $routedPort.name $proxiedPort.name) (eq $proxiedPort.proxy "http") -}}
+
+  {{- $isChosen := .Values.proxy.forwardedFor -}}
+  {{- $appEnv := ternary (.Values.app.env | default list) list .Values.wrap.enabled -}}
+  {{- range concat (.Values.extraEnv | default list) $appEnv -}}
+    {{- $isChosen = or $isChosen (eq .name "REDLEADER_PROXY_FORWARDED_FOR") -}}
+  {{- end -}}
+
+  {{- range $key := list "ingress" "httpRoute" -}}
+    {{- if and (get $.Values $key).enabled $routesToHttpProxy (not $isChosen) -}}
+      {{- $message := print
+        "proxy.forwardedFor must be set with %s.enabled, because the proxy is one more hop in X-Forwarded-For.\n"
+        "Set proxy.forwardedFor=keep to pass the header on unchanged; a client that reaches the proxy directly can "
+        "then forge it.\n"
+        "Set proxy.forwardedFor=append to add the ingress controller's address, if the app trusts that hop too." -}}
+      {{- fail (printf $message $key) -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}

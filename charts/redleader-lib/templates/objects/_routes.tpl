@@ -1,8 +1,8 @@
 {{/* The Ingress and the HTTPRoute. */}}
 
 {{/*
-Returns the `name` and `port` of the Service that a route points to, as JSON.
-(dict "context" CONTEXT "key" KEY_OF_THE_VALUES "apiVersion" API_VERSION "kind" KIND)
+Returns the `name` and `port` of the Service that a route points to, as JSON. "key" is `ingress` or `httpRoute`.
+(dict "context" CONTEXT "key" KEY)
 */}}
 {{- define "redleader.internal.routeBackend" -}}
   {{- $port := include "redleader.internal.ports" .context | fromJsonArray | first -}}
@@ -43,21 +43,35 @@ Returns the name of the Service through which a route reaches only the leader's 
     {{- fail (printf $message .key .key) -}}
   {{- end -}}
 
-  {{- $running := include "redleader.internal.running" $context | fromJson -}}
-  {{- $turnsProxyOn := and $context.Values.proxy.enabled $running.replicas (not $running.proxyPorts) -}}
-  {{- if and $turnsProxyOn (not $given) -}}
-    {{- if lookup .apiVersion .kind $context.Release.Namespace (include "redleader.fullname" $context) -}}
-      {{- $message := print
-        "proxy.enabled would point the %s to a Service that has none of the running pods: "
-        "upgrade with %s.backend=leader, wait for the rollout, and then set %s.backend=replicas" -}}
-      {{- fail (printf $message .kind .key .key) -}}
-    {{- end -}}
-  {{- end -}}
-
-  {{- if eq $backend "replicas" -}}
+  {{- if and (eq $backend "replicas") (not (include "redleader.internal.routeAwaitsProxy" .)) -}}
     {{- include "redleader.internal.replicasServiceName" $context -}}
   {{- else -}}
     {{- include "redleader.hostName" $context -}}
+  {{- end -}}
+{{- end -}}
+
+{{/*
+True if an existing route stays with the leader's Service until the next upgrade, because the Service over all replicas
+lacks the running pods that have no proxy. It takes the argument of `redleader.internal.routeBackend`.
+*/}}
+{{- define "redleader.internal.routeAwaitsProxy" -}}
+  {{- $context := .context -}}
+  {{- $route := get $context.Values .key -}}
+  {{- $hasPods := (include "redleader.internal.running" $context | fromJson).replicas -}}
+
+  {{- $lacksProxy := false -}}
+  {{- if and $route.enabled (not $route.backend) $context.Values.proxy.enabled $hasPods -}}
+    {{- range include "redleader.internal.runningFeatures" $context | fromJsonArray -}}
+      {{- $lacksProxy = or $lacksProxy (not .hasProxy) -}}
+    {{- end -}}
+  {{- end -}}
+
+  {{- if $lacksProxy -}}
+    {{- $apiVersion := ternary "networking.k8s.io/v1" "gateway.networking.k8s.io/v1" (eq .key "ingress") -}}
+    {{- $kind := ternary "Ingress" "HTTPRoute" (eq .key "ingress") -}}
+    {{- if lookup $apiVersion $kind $context.Release.Namespace (include "redleader.fullname" $context) -}}
+      true
+    {{- end -}}
   {{- end -}}
 {{- end -}}
 
@@ -66,8 +80,7 @@ Returns the name of the Service through which a route reaches only the leader's 
   {{- include "redleader.values" . -}}
   {{- $ingress := .Values.ingress -}}
   {{- if $ingress.enabled }}
-    {{- $backend := include "redleader.internal.routeBackend"
-      (dict "context" . "key" "ingress" "apiVersion" "networking.k8s.io/v1" "kind" "Ingress") | fromJson -}}
+    {{- $backend := include "redleader.internal.routeBackend" (dict "context" . "key" "ingress") | fromJson -}}
     {{- if not $ingress.hosts }}
       {{- fail "ingress.enabled needs ingress.hosts, such as [{host: app.example.com}]" }}
     {{- end }}
@@ -105,8 +118,7 @@ spec:
   {{- include "redleader.values" . -}}
   {{- $route := .Values.httpRoute -}}
   {{- if $route.enabled }}
-    {{- $backend := include "redleader.internal.routeBackend"
-      (dict "context" . "key" "httpRoute" "apiVersion" "gateway.networking.k8s.io/v1" "kind" "HTTPRoute") | fromJson -}}
+    {{- $backend := include "redleader.internal.routeBackend" (dict "context" . "key" "httpRoute") | fromJson -}}
     {{- if not $route.parentRefs }}
       {{- fail "httpRoute.enabled needs httpRoute.parentRefs, such as [{name: my-gateway}]" }}
     {{- end }}

@@ -19,9 +19,9 @@ resolve the name of a native sidecar's port.
 {{- end -}}
 
 {{/*
-Returns the app's probes and lifecycle hooks. With the proxy, their named ports become the app's own ports, and a
-preStop hook delays the app's SIGTERM until the handover has ended. With wrap.enabled it returns nothing, because the
-container has those of `redleader.probes`, and the app's probes are in `redleader.env`.
+Returns the app's probes and lifecycle hooks. With the proxy, their named ports become the app's own ports, and in mode
+`label` a default preStop hook delays the app's SIGTERM until the handover has ended. With wrap.enabled it returns
+nothing, because the container has those of `redleader.probes`, and the app's probes are in `redleader.env`.
 */}}
 {{- define "redleader.appProbes" -}}
   {{- include "redleader.values" . -}}
@@ -39,9 +39,12 @@ container has those of `redleader.probes`, and the app's probes are in `redleade
       {{- end -}}
     {{- end -}}
 
-    {{- /* By number: a hook cannot refer to another container's port by name. */ -}}
-    {{- $drained := dict "httpGet" (dict "path" "/drained" "port" (include "redleader.internal.port" . | atoi)) -}}
-    {{- $_ := set $app "lifecycle" (set $hooks "preStop" ($hooks.preStop | default $drained)) -}}
+    {{- /* A gated app may have clients that bypass the proxy, and only its SIGTERM ends their connections. */ -}}
+    {{- if not (or $hooks.preStop (include "redleader.internal.isGated" .)) -}}
+      {{- /* By number: a hook cannot refer to another container's port by name. */ -}}
+      {{- $drained := dict "httpGet" (dict "path" "/drained" "port" (include "redleader.internal.port" . | atoi)) -}}
+      {{- $_ := set $app "lifecycle" (set $hooks "preStop" $drained) -}}
+    {{- end -}}
   {{- end -}}
 
   {{- if not .Values.wrap.enabled }}

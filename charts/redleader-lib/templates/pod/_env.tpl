@@ -99,9 +99,10 @@ The pod's address is not named POD_IP: a user's own POD_IP would replace it furt
 is not expanded. The binary accepts brackets around an IPv4 address too.
 */}}
 {{- define "redleader.internal.proxyEnv" -}}
+  {{- $appHost := ternary "[$(POD_PEER_IP)]:" "" (eq (toString .Values.proxy.appAddress) "pod") -}}
   {{- $routes := list -}}
   {{- range include "redleader.internal.proxiedPorts" . | fromJsonArray -}}
-    {{- $routes = append $routes (printf "%s:%d=%d" .proxy (int64 .proxyPort) (int64 .port)) -}}
+    {{- $routes = append $routes (printf "%s:%d=%s%d" .proxy (int64 .proxyPort) $appHost (int64 .port)) -}}
   {{- end -}}
 
   {{- if $routes }}
@@ -112,6 +113,7 @@ is not expanded. The binary accepts brackets around an IPv4 address too.
 
     {{- $proxy := .Values.proxy }}
     {{- $optional := dict
+      "PROXY_FORWARDED_FOR" $proxy.forwardedFor
       "PROXY_MAX_CONNECTIONS" $proxy.maxConnections
       "PROXY_DRAIN_TIMEOUT" $proxy.drainTimeout
       "PROXY_STARTUP_CHECK" $proxy.startupCheck

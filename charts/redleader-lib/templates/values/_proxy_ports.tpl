@@ -33,8 +33,8 @@ targetPort for each pod, so one rollout can turn the proxy on or off.
 {{- end -}}
 
 {{/*
-Returns `redleader.internal.portsToProxy` with three more fields: `proxy` (http or tcp), `proxyPort`, and `direct`,
-which is the name of the app's own port. The array is empty without the proxy.
+Returns `redleader.internal.portsToProxy` with more fields: `proxy` (http, tcp, or empty if the user must still choose),
+`proxyPort`, `isFirst`, and `direct`, which is the name of the app's own port. The array is empty without the proxy.
 */}}
 {{- define "redleader.internal.proxiedPorts" -}}
   {{- include "redleader.values" . -}}
@@ -42,6 +42,10 @@ which is the name of the app's own port. The array is empty without the proxy.
   {{- $used := include "redleader.internal.usedPorts" . | fromJsonArray -}}
 
   {{- $free := list -}}
+  {{- with .Values.proxy.port -}}
+    {{- $free = list . -}}
+    {{- $used = append $used (toString .) -}}
+  {{- end -}}
   {{- range $offset := until (add (len $ports) (len $used) | int) -}}
     {{- $candidate := add 9080 $offset -}}
     {{- if not (has (toString $candidate) $used) -}}
@@ -51,13 +55,14 @@ which is the name of the app's own port. The array is empty without the proxy.
 
   {{- range $index, $port := $ports -}}
     {{- $isHttp := has (toString .appProtocol | lower) (list "http" "kubernetes.io/ws") -}}
-    {{- $default := ternary "http" "tcp" $isHttp -}}
+    {{- $default := ternary "http" "" $isHttp -}}
     {{- if and $.Values.app.port (eq $index 0) -}}
       {{- $default = $.Values.proxy.protocol -}}
     {{- end -}}
 
     {{- $_ := set $port "proxy" (.proxy | default $default) -}}
     {{- $_ := set $port "proxyPort" (index $free $index) -}}
+    {{- $_ := set $port "isFirst" (eq $index 0) -}}
     {{- $_ := set $port "direct" (ternary "app-direct" (printf "direct-%d" (int64 .port)) (eq .name "app")) -}}
   {{- end -}}
   {{- toJson $ports -}}
