@@ -9,9 +9,12 @@ rules:
   # A marker for an admission policy. It grants nothing: no pod can have this name.
   - {apiGroups: [""], resources: [pods], resourceNames: ["limited-by:redleader-limits"], verbs: [update]}
 ---
-# Binds the pods' service account. Kustomize sets its namespace.
+# Name your pods' service account, and remove the last line. Never name `default`, which other pods use too.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata: {name: "redleader"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: "redleader"}
-subjects: [{kind: ServiceAccount, name: default, namespace: default}]
+subjects:
+  - kind: ServiceAccount
+    name: ""
+    Replace this subject with the service account of your pods, as the README in deploy shows: {}

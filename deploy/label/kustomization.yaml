@@ -1,4 +1,6 @@
+# Written by make charts
 # Mode label: all pods are Ready, and Services with the label redleader.dev/route select the leader.
+# limits.yaml is not among the resources, because it is cluster-scoped and several apps share it.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [defaults.yaml, access.yaml]
@@ -21,9 +23,29 @@ patches:
       - {op: replace, path: /kind, value: Rollout}
       - {op: remove, path: /metadata/annotations/redleader.dev~1workload}
   - {path: cronjob.yaml, target: {kind: CronJob}}
-  - {path: service.yaml, target: {kind: Service, labelSelector: redleader.dev/route=leader}}
   # The component's own objects get a hash suffix, so that two apps without `named` do not overwrite each other's.
   - target: {kind: ConfigMap, name: redleader-defaults}
     patch: &hash |
       - {op: add, path: /metadata/annotations/internal.config.kubernetes.io~1needsHashSuffix, value: enabled}
   - {target: {kind: RoleBinding, name: redleader}, patch: *hash}
+  - {path: service.yaml, target: {kind: Service, labelSelector: redleader.dev/route=leader}}
+  # Rejects the account `default`, which would share its permissions with every pod that names no account.
+  # Only annotations can be selected, and copying a missing field gives null.
+  - target: {annotationSelector: redleader.dev/sidecar-in=jobTemplate}
+    patch: |
+      - op: copy
+        from: /spec/jobTemplate/spec/template/spec/serviceAccountName
+        path: /metadata/annotations/redleader.dev~1account
+  - target: {annotationSelector: redleader.dev/sidecar-in=template}
+    patch: |
+      - op: copy
+        from: /spec/template/spec/serviceAccountName
+        path: /metadata/annotations/redleader.dev~1account
+  - target: {annotationSelector: "redleader.dev/account in (default, null, )"}
+    patch: |
+      - op: test
+        path: /Mode label needs a serviceAccountName other than default in each workload of your resources
+        value: true
+  - target: {annotationSelector: redleader.dev/account}
+    patch: |
+      - {op: remove, path: /metadata/annotations/redleader.dev~1account}

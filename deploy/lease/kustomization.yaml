@@ -1,5 +1,5 @@
-# Keeps the lock on the Lease named by REDLEADER_LEASE, so no Secret is needed. List this component after `label`,
-# instead of `named`.
+# Keeps the lock on the Lease named by REDLEADER_LEASE, so no Secret is needed. List this component after a mode's
+# component, instead of `named`. Only `label` has a Role that this one can extend.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

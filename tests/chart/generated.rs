@@ -59,12 +59,12 @@ fn the_files_of_deploy_are_up_to_date() {
     ]);
 
     let mut count = 0;
-    for directory in ["label", "readiness", "values"] {
+    for directory in ["all", "label", "readiness", "values"] {
         for file in std::fs::read_dir(output.join("deploy/templates").join(directory)).unwrap().flatten() {
             let text = format!("{HEADER}\n{}\n", without_sources(&std::fs::read_to_string(file.path()).unwrap()));
             assert_up_to_date(&Path::new("deploy").join(directory).join(file.file_name()), &text);
             count += 1;
         }
     }
-    assert_eq!(count, 12, "files");
+    assert_eq!(count, 19, "files");
 }
