@@ -2,7 +2,8 @@
 # The library's values/_rules.tpl has the rest, and the format.
 
 defaults:
-  mode: label
+  mode: ""
+  serviceAccounts: {}
   namespaces: []
   monitoring:
     podMonitor: {enabled: false, interval: 15s}
@@ -10,7 +11,7 @@ defaults:
 rules:
   - {form: condition, values: [enabled]}
   - {form: switch, values: [monitoring.podMonitor.enabled]}
-  - {values: [mode], oneOf: [label, readiness]}
+  - {values: [mode], oneOf: [all, label, readiness]}
   - {form: namespace, values: ["namespaces[]"]}
   - {form: duration, from: 0s, to: 36500d, values: [monitoring.podMonitor.interval]}
   - {form: label, values: [monitoring.podMonitor.labels.*]}

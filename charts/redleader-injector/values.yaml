@@ -1,10 +1,13 @@
 # Every value of the chart. The table in README.md is generated from these comments.
 
-# The default routing mode: `label` (your Service selects the leader's label) or `readiness` (standbys are not Ready). A
-# pod can override it with the annotation `redleader.dev/mode`.
-mode: label
-# Namespaces whose pods may use mode `label`. Their service accounts get RBAC permission to change their pods' role
-# label.
+# Required: `all` (every replica gets requests), `label` (your Service selects the leader's label) or `readiness`
+# (standbys are not Ready). A pod can override it with the annotation `redleader.dev/mode`.
+mode: ""
+# The service accounts whose pods may use mode `label`, by namespace, as in `shop: [web]`. They get RBAC permission to
+# read pods and to change their own pods' role label.
+serviceAccounts: {}
+# Namespaces in which a policy or webhook adds the label `redleader.dev/inject`, besides those in `serviceAccounts`.
+# Unless `mode` is `all`, each needs an entry there, which may be empty.
 namespaces: []
 # Omit the sidecar's user ID in all namespaces, not only in those with an OpenShift UID range.
 openshift: false

@@ -13,6 +13,10 @@
     {{- fail (print "redis.addresses is missing: list the nodes, "
       "such as redis.addresses={redis-a:6379,redis-b:6379,redis-c:6379}, or set lease.enabled=true") -}}
   {{- end -}}
+  {{- if not .Values.mode -}}
+    {{- fail (print "mode is missing: set mode=all if every replica may get requests; "
+      "label and readiness send only new connections to the leader, see docs/guides/sidecar.md#open-connections") -}}
+  {{- end -}}
   {{- if .Values.proxy.enabled -}}
     {{- fail (print "proxy.enabled is not supported by the injector, which does not change an app's ports and hooks: "
       "use the redleader chart or the library chart") -}}
@@ -43,6 +47,7 @@
     {{- end -}}
   {{- end -}}
 
+  {{- include "redleader-injector.checkAccounts" . -}}
   {{- include "redleader-injector.checkRunning" . -}}
 {{- end -}}
 

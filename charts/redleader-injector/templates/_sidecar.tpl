@@ -10,14 +10,22 @@
   {{- toJson $parts -}}
 {{- end -}}
 
-{{/* Returns the settings as JSON: image, mode, the environment variables common to both modes, and `settings`. */}}
-{{- define "redleader-injector.data" -}}
-  {{- $label := include "redleader-injector.parts" (dict "context" . "mode" "label") | fromJson -}}
-  {{- $readiness := include "redleader-injector.parts" (dict "context" . "mode" "readiness") | fromJson -}}
+{{/* Returns `redleader-injector.parts` for each mode, as JSON. A pod's annotation can choose any of them. */}}
+{{- define "redleader-injector.modes" -}}
+  {{- $modes := dict -}}
+  {{- range $mode := list "all" "label" "readiness" -}}
+    {{- $_ := set $modes $mode (include "redleader-injector.parts" (dict "context" $ "mode" $mode) | fromJson) -}}
+  {{- end -}}
+  {{- toJson $modes -}}
+{{- end -}}
 
-  {{- $data := dict "image" $label.container.image "mode" .Values.mode -}}
-  {{- range $name, $value := $label.settings -}}
-    {{- if eq $value (get $readiness.settings $name) -}}
+{{/* Returns the settings as JSON: image, mode, the environment variables common to all modes, and `settings`. */}}
+{{- define "redleader-injector.data" -}}
+  {{- $modes := include "redleader-injector.modes" . | fromJson -}}
+
+  {{- $data := dict "image" $modes.all.container.image "mode" .Values.mode -}}
+  {{- range $name, $value := $modes.all.settings -}}
+    {{- if and (eq $value (get $modes.label.settings $name)) (eq $value (get $modes.readiness.settings $name)) -}}
       {{- $_ := set $data $name $value -}}
     {{- end -}}
   {{- end -}}

@@ -1,8 +1,12 @@
-{{- $label := include "redleader-injector.parts" (dict "context" . "mode" "label") | fromJson -}}
-{{- $readiness := include "redleader-injector.parts" (dict "context" . "mode" "readiness") | fromJson -}}
+{{- $modes := include "redleader-injector.modes" . | fromJson -}}
+{{- $all := $modes.all -}}
+{{- $label := $modes.label -}}
+{{- $readiness := $modes.readiness -}}
 {{- $resources := $label.container.resources | default dict -}}
 {{- $security := $label.container.securityContext | default dict -}}
 {{- include "redleader.values" . -}}
+{{- $accounts := include "redleader-injector.accounts" . | fromJson -}}
+{{- $namespaces := concat .Values.namespaces (keys $accounts) | default list | uniq | sortAlpha -}}
 
 {{- $lock := "REDLEADER_LEASE" -}}
 {{- $defaultLock := "object.metadata.labels['redleader.dev/inject']" -}}
@@ -21,7 +25,7 @@ spec:
     # Another policy may add the label later, and only a policy that matched is reinvoked.
     - name: has-or-may-get-the-label
       expression: >-
-        object.metadata.?labels[?'redleader.dev/inject'].hasValue() || request.namespace in {{ .Values.namespaces | toJson }}
+        object.metadata.?labels[?'redleader.dev/inject'].hasValue() || request.namespace in {{ toJson $namespaces }}
     - name: has-no-sidecar
       expression: "!object.spec.?initContainers.orValue([]).exists(c, c.name == 'redleader')"
   variables:
@@ -46,8 +50,10 @@ spec:
       expression: >-
         object.metadata.labels['redleader.dev/inject'] == ''
         ? 'the label redleader.dev/inject has no value: it names the lock'
-        : !(variables.mode in ['label', 'readiness'])
-        ? 'the mode is ' + variables.mode + ': set the annotation redleader.dev/mode to label or readiness'
+        : object.metadata.labels['redleader.dev/inject'].matches('^(?i:true|false|on|off|yes|no|enabled|disabled|0|1)$')
+        ? 'the label redleader.dev/inject names the lock, which all apps with this value would share: use the name of the app, or remove the label'
+        : !(variables.mode in ['all', 'label', 'readiness'])
+        ? 'the mode is ' + variables.mode + ': set the annotation redleader.dev/mode to all, label or readiness'
         : variables.lock.replace('$(POD_NAMESPACE)', '').contains('$(')
         ? 'the annotation redleader.dev/REDLEADER_LOCK has $( in it, which can become another lock in each pod: write the name out'
         {{- if .Values.lease.enabled }}
@@ -65,14 +71,17 @@ spec:
         ? 'the annotations redleader.dev/cpu and redleader.dev/memory take quantities, such as 100m and 32Mi'
         : variables.mode == 'label' && !authorizer.serviceAccount(request.namespace, variables.account)
         .group('').resource('pods').namespace(request.namespace).check('patch').allowed()
-        ? 'the account ' + variables.account + ' may not patch pods, as mode label needs: add ' + request.namespace
-        + ' to the value namespaces of the chart redleader-injector, or use mode readiness'
+        ? 'the account ' + variables.account + ' may not patch pods, as mode label needs: '
+        + (variables.account == 'default' ? 'give the pod its own account, and ' : '')
+        + 'add it to the value serviceAccounts.' + request.namespace + ' of the chart redleader-injector, or use mode all or readiness'
         : ''
     # Environment variables whose defaults depend on the mode.
     - name: defaults
       expression: >-
-        variables.mode == 'label' ? {{ toJson $label.settings }} : {{ toJson $readiness.settings }}
-    # In mode readiness the sidecar cannot read its pod, so it gets the ports of the first container.
+        variables.mode == 'all' ? {{ toJson $all.settings }}
+        : variables.mode == 'label' ? {{ toJson $label.settings }}
+        : {{ toJson $readiness.settings }}
+    # Only in mode label can the sidecar read its pod. Otherwise, it gets the ports of the first container.
     - name: ports
       expression: >-
         variables.mode == 'label' || variables.settings[?'REDLEADER_APP_DETECT'].orValue('') != 'on' ? ''
@@ -113,11 +122,13 @@ spec:
         : dyn({{ include "redleader-injector.cel" $security }})
     - name: sidecar
       expression: >-
-        variables.mode == 'label' ? {{ include "redleader-injector.container" $label }}
+        variables.mode == 'all' ? {{ include "redleader-injector.container" $all }}
+        : variables.mode == 'label' ? {{ include "redleader-injector.container" $label }}
         : {{ include "redleader-injector.container" $readiness }}
     - name: volumes
       expression: >-
-        variables.mode == 'label' ? {{ include "redleader-injector.cel" $label.volumes }}
+        variables.mode == 'all' ? {{ include "redleader-injector.cel" $all.volumes }}
+        : variables.mode == 'label' ? {{ include "redleader-injector.cel" $label.volumes }}
         : {{ include "redleader-injector.cel" $readiness.volumes }}
   mutations:
     - patchType: JSONPatch

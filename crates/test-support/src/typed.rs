@@ -83,7 +83,7 @@ pub fn file(entries: &[(impl AsRef<str>, impl AsRef<str>)]) -> String {
 pub fn file_for(chart: &str, entries: &[(&str, &str)]) -> String {
     let required: &[(&str, &str)] = match chart {
         "charts/redleader" => &[("app.image", "example/app:1"), ("app.port", "8080")],
-        "charts/redleader-injector" => &[("redis.addresses", "[a, b, c]")],
+        "charts/redleader-injector" => &[("mode", "label"), ("redis.addresses", "[a, b, c]")],
         _ => &[],
     };
     file(&[required, entries].concat())
