@@ -32,7 +32,7 @@ pub(crate) use self::endpoints::default_control;
 pub(crate) use self::error_list::ConfigErrorEntry;
 pub use self::error_list::{Checked, ConfigError, FromArgs};
 pub use self::inject::InjectConfig;
-pub(crate) use self::inject::WorkloadKind;
+pub(crate) use self::inject::{AppAddress, WorkloadKind};
 pub use self::run::{Config, ReleaseLockConfig};
 pub(crate) use self::shutdown::ShutdownTimes;
 pub(crate) use self::target::Target;

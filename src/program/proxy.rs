@@ -5,14 +5,15 @@
 //! passes on how a connection ends. At a step-down, a closed connection does not count as finished work.
 //!
 //! `server` accepts a connection, and gives it to `http` or `stream`. They ask the `router` for an `upstream`, which
-//! the `gate` opens on the leader, and a `greeting` on a standby. Until then they wait in a `queue`. Each `failure`
-//! goes to the `log`, as do `lost_streams`.
+//! the `gate` opens on the leader with its `connector`, and a `greeting` on a standby. Until then they wait in a
+//! `queue`. Each `failure` goes to the `log`, as do `lost_streams`.
 //!
 //! The proxy has its own thread, so that load delays neither extends nor probes. All its tasks run on that thread,
 //! and share their state without locks.
 
 mod admission;
 mod connect_limit;
+mod connector;
 mod delivery;
 mod failure;
 mod gate;
@@ -20,6 +21,7 @@ pub(crate) mod greeting;
 mod group;
 mod http;
 pub(crate) mod http2;
+mod link_local;
 mod log;
 mod lost_streams;
 mod queue;
@@ -54,6 +56,7 @@ pub(crate) use settings::{ForwardedFor, HoldLimits, Port, Protocol, Settings};
 pub(crate) use status::Status;
 pub(crate) use switch::{AppState, AppWork, GateSwitch, Startup};
 
+use connector::Connector;
 use router::Router;
 
 /// The handle of a running proxy.
@@ -75,7 +78,7 @@ impl Proxy {
     /// Starts the proxy's thread. If `is_wrapped`, the wrapper opens the gate and reports the end of the work.
     ///
     /// # Errors
-    /// Fails if the thread, a timer or a socket cannot be set up.
+    /// Fails if the thread, a timer or a socket cannot be set up, or if a firewall blocks the way to the app.
     pub(crate) fn start(
         context: Context,
         status: Status,
@@ -101,6 +104,7 @@ impl Proxy {
 
     fn spawn_tasks(self, context: Context, listeners: Vec<Listener>, is_wrapped: bool) -> io::Result<LocalRuntime> {
         let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default())?;
+        runtime.block_on(Connector::default().check(&context.settings))?;
         let _inside = runtime.enter();
 
         let router = Rc::new(Router::new(context, self.status));

@@ -347,8 +347,11 @@ pub struct EndpointArgs {
 pub struct ProxyArgs {
     /// Pass requests on a proxy port to the leader's app, as in http:9080=8080 or tcp:9432=5432.
     ///
-    /// Repeat the flag, or use commas, for more ports. The proxy listens on all addresses, and reaches the app at the
-    /// IP of `--peer-address`, unless an IP is given. See docs/guides/proxy.md.
+    /// Repeat the flag, or use commas, for more ports. The proxy listens on all addresses, unless an IP is given.
+    /// The app must listen on all addresses, or on the IP of `--peer-address`.
+    ///
+    /// The proxy connects from that IP, and if possible to another local address, so that remote clients do not look
+    /// local to the app. An IP before the app's port is used as written. See docs/guides/proxy.md.
     #[arg(long, value_name = "PROTOCOL:[IP:]PORT=[IP:]PORT", env = "REDLEADER_PROXY", hide_env_values = true)]
     pub proxy: Vec<String>,
     /// Address at which other replicas reach this replica's proxy. Required with `--proxy`; the default port is 9798.

@@ -29,9 +29,18 @@ pub struct InjectArgs {
     /// Number of replicas (default: 2, or 0 if the original has 0).
     #[arg(long, value_name = "COUNT", allow_hyphen_values = true)]
     pub replicas: Option<String>,
-    /// Protocol of one of the app's ports, instead of the inferred one: http:PORT or tcp:PORT. May be repeated.
+    /// Protocol of one of the app's ports: http:PORT or tcp:PORT. May be repeated.
+    ///
+    /// Required for each port that the manifests do not show to be plain HTTP/1.1. On a tcp port, the app sees its own
+    /// pod as every client.
     #[arg(long, value_name = "PROTOCOL:PORT")]
     pub port: Vec<String>,
+    /// Set this to pod, and the proxy connects to the pod's IP instead of another local address.
+    ///
+    /// Use it for an app that rejects loopback connections or has virtual hosts by IP. A rule such as Apache's
+    /// `Require local` then admits every client.
+    #[arg(long, value_name = "ADDRESS")]
+    pub app_address: Option<String>,
     /// A setting of the wrapper, such as REDLEADER_TTL=30s. May be repeated.
     ///
     /// The container's own REDLEADER_ environment variables count too. With REDLEADER_REDIS, the lock is on Redis

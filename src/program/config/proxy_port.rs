@@ -70,7 +70,8 @@ pub(super) fn parse(text: &str, own_ip: IpAddr) -> Result<Port, PortError> {
     let protocol = protocol.ok_or(PortError::Protocol)?;
     let (address, number) = endpoint(listen, Side::Proxy)?;
     let (app_ip, app_port) = endpoint(app, Side::App)?;
-    Ok(Port { protocol, address, number, app: SocketAddr::new(app_ip.unwrap_or(own_ip), app_port) })
+    let app = SocketAddr::new(app_ip.unwrap_or(own_ip), app_port);
+    Ok(Port { protocol, address, number, app, is_app_ip_given: app_ip.is_some() })
 }
 
 /// Checks the entry at this index against the others and the peer address.

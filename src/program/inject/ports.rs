@@ -87,8 +87,15 @@ impl<'a> Ports<'a> {
         let mut proxied = Vec::new();
         for number in numbers {
             let given = protocols.iter().rfind(|(_, given)| *given == number);
-            let (protocol, reason) =
-                given.map_or_else(|| hints.protocol(number), |(it, _)| (*it, "as given".to_owned()));
+            let (protocol, reason) = match (given, hints.reason_for_http(number)) {
+                (Some((protocol, _)), _) => (*protocol, "as given".to_owned()),
+                (None, Ok(reason)) => (Protocol::Http, reason),
+                (None, Err(problem)) => {
+                    // The port stays in the list, so that the same run finds all other problems.
+                    report.reject(workload.object, problem);
+                    (Protocol::Tcp, String::new())
+                }
+            };
             let proxy_port = take(FIRST_PROXY_PORT, &[number], report)?;
             report
                 .note(format!("port {number} has the proxy port {proxy_port}, and is {} {reason}", protocol.as_str()));

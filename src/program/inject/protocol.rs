@@ -1,4 +1,6 @@
-//! Infers the protocol of the app's ports. `tcp` carries anything, so any hint at another protocol outweighs HTTP.
+//! Infers which of the app's ports are `http`. Any hint at another protocol outweighs those at HTTP.
+//!
+//! `tcp` is never inferred, because it makes remote clients look local to the app.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +13,6 @@ use super::pod::{all_containers, container_port, port_number, probes};
 use super::report::Report;
 use super::services::Exposure;
 use super::workload::Workload;
-use crate::program::proxy::Protocol;
 
 /// Words in a port's name that stand for TLS or HTTP/2.
 const OTHER_WORDS: [&str; 9] = ["https", "tls", "ssl", "wss", "grpc", "h2", "h2c", "http2", "tcp"];
@@ -106,18 +107,20 @@ impl ProtocolHints {
         hints
     }
 
-    /// Returns a port's protocol, and the reason for it.
-    pub(super) fn protocol(&self, number: u16) -> (Protocol, String) {
-        match (self.other.get(&number), self.http.get(&number), self.probed.get(&number)) {
-            (Some(hint), _, _) => (Protocol::Tcp, format!("because of {hint}")),
-            (None, Some(hint), _) => (Protocol::Http, format!("because of {hint}")),
+    /// Returns the reason why a port is `http`, or else the problem and the choice that the user has to make.
+    pub(super) fn reason_for_http(&self, number: u16) -> Result<String, String> {
+        let problem = match (self.other.get(&number), self.http.get(&number), self.probed.get(&number)) {
+            (None, Some(hint), _) => return Ok(format!("because of {hint}")),
             (None, None, Some(probe)) => {
-                (Protocol::Http, format!("because of {probe}; if clients also use HTTP/2, add --port tcp:{number}"))
+                return Ok(format!("because of {probe}; if clients also use HTTP/2, add --port tcp:{number}"));
             }
-            (None, None, None) => {
-                (Protocol::Tcp, format!("by default; if it is plain HTTP/1.1, add --port http:{number}"))
-            }
-        }
+            (Some(hint), _, _) => format!("port {number} may not be plain HTTP/1.1, because of {hint}"),
+            (None, None, None) => format!("the protocol of port {number} is unknown"),
+        };
+        Err(format!(
+            "{problem}: add --port http:{number} for plain HTTP/1.1, or else --port tcp:{number}, with which the app \
+             sees its own pod as every client"
+        ))
     }
 
     fn add(&mut self, number: u16, is_http: bool, hint: String) {

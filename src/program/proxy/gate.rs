@@ -11,17 +11,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::io::Errno;
-use tokio::net::TcpSocket;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
 use tracing::{error, warn};
 
 use super::admission::{Admission, Route, WORK_LIMIT, upcoming};
 use super::connect_limit::ConnectLimit;
+use super::connector::Connector;
 use super::failure::HoldReason;
 use super::greeting::BACKLOG_FULL;
 use super::group::{Group, Phase};
-use super::socket;
+use super::settings::Port;
 use super::switch::{AppState, AppWork, Command, GateSwitch, Startup};
 use super::upstream::Upstream;
 use crate::clock::{self, BootTimer, Moment};
@@ -32,9 +31,6 @@ use redleader_core::event::StepDown;
 use redleader_core::leadership::Belief;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
-
-/// The receive buffer of a connection to the app. The app is local, so a small one is fast enough.
-const RECEIVE_BYTES: u32 = 32 * 1024;
 
 /// The reason why the gate provides no connection.
 #[derive(Debug, thiserror::Error)]
@@ -100,6 +96,7 @@ pub(super) struct Gate {
     /// The connections to the app. Those of one leadership have ended before the gate opens for the next.
     group: Rc<Group>,
     outgoing: Arc<Semaphore>,
+    connector: Connector,
     connect_limit: ConnectLimit,
     /// The last leadership in which each address of the app has accepted a connection.
     accepted_in: RefCell<BTreeMap<SocketAddr, Token>>,
@@ -112,6 +109,7 @@ impl Gate {
             watch,
             group: Rc::default(),
             outgoing,
+            connector: Connector::default(),
             connect_limit: ConnectLimit::default(),
             accepted_in: RefCell::default(),
         }
@@ -143,39 +141,37 @@ impl Gate {
         check_app(&self.switch).map(|()| token)
     }
 
-    /// Returns a new connection to `app` if this replica leads.
-    pub(super) async fn admit(&self, app: SocketAddr) -> Result<Upstream, GateError> {
+    /// Returns a new connection to the app of this port if this replica leads.
+    pub(super) async fn admit(&self, port: Port) -> Result<Upstream, GateError> {
         let token = self.admitting()?;
         let admission = Admission { token, route: Route::App(self.watch.clone()), member: self.group.join() };
-        let upstream = self.connect(app, Rc::new(admission)).await?;
+        let upstream = self.connect(port, Rc::new(admission)).await?;
         // If a step-down has begun meanwhile, the request belongs to the successor.
         self.admitting()?;
         Ok(upstream)
     }
 
     /// Opens a connection for a request that has been admitted already.
-    pub(super) async fn connect(&self, app: SocketAddr, admission: Rc<Admission>) -> Result<Upstream, GateError> {
+    pub(super) async fn connect(&self, port: Port, admission: Rc<Admission>) -> Result<Upstream, GateError> {
         let Ok(slot) = Arc::clone(&self.outgoing).try_acquire_owned() else { return Err(GateError::NoSlot) };
-        let socket = if app.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        socket.set_recv_buffer_size(RECEIVE_BYTES)?;
-        socket::configure(&socket)?;
+        let app = port.app;
 
         let began = clock::now();
         let connected = tokio::select! {
             biased;
             () = self.group.reached(Phase::Overdue) => return Err(GateError::NotLeading),
-            connected = timeout(self.connect_limit.at(began), socket.connect(app)) => connected,
+            connected = self.connector.connect(port, self.connect_limit.at(began)) => connected,
         };
 
         match connected {
-            Ok(Ok(stream)) => {
+            Ok(stream) => {
                 let is_local = app.ip().is_loopback() || stream.local_addr()?.ip() == app.ip();
                 self.connect_limit.note_answer(if is_local { Duration::ZERO } else { clock::now().since(began) });
                 self.switch.note_connection(app);
                 self.accepted_in.borrow_mut().insert(app, admission.token);
                 Ok(Upstream::new(stream, app, slot, admission))
             }
-            Ok(Err(err)) if err.kind() == ErrorKind::ConnectionRefused => {
+            Err(err) if err.kind() == ErrorKind::ConnectionRefused => {
                 self.switch.note_refusal(app);
                 if self.switch.startup != Startup::Unobserved
                     && matches!(self.switch.app_state(), AppState::Starting(_))
@@ -192,12 +188,12 @@ impl Gate {
                 }
                 Err(GateError::Connect(err))
             }
-            Ok(Err(err)) if Errno::from_io_error(&err) == Some(Errno::ADDRNOTAVAIL) => Err(GateError::NoPort(err)),
-            Ok(Err(err)) => Err(GateError::Connect(err)),
-            Err(_elapsed) => {
+            Err(err) if Errno::from_io_error(&err) == Some(Errno::ADDRNOTAVAIL) => Err(GateError::NoPort(err)),
+            Err(err) if err.kind() == ErrorKind::TimedOut => {
                 self.connect_limit.note_timeout(began);
                 Err(GateError::TimedOut)
             }
+            Err(err) => Err(GateError::Connect(err)),
         }
     }
 

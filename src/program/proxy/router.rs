@@ -141,7 +141,7 @@ impl Router {
     }
 
     async fn try_once(&self, port: Port, other: Option<Peer>) -> Result<Upstream, Failure> {
-        match self.gate.admit(port.app).await {
+        match self.gate.admit(port).await {
             Ok(upstream) => Ok(upstream),
             Err(GateError::NotLeading) if self.is_handing_over() => {
                 let failure = Failure::new(Cause::LeaderUnavailable, port.listen_address(), HANDING_OVER);

@@ -190,7 +190,7 @@ async fn serve_peer(router: &Router, caller: Rc<Socket>) {
         }
     };
 
-    let upstream = match router.gate.admit(port.app).await {
+    let upstream = match router.gate.admit(port).await {
         Ok(upstream) => upstream,
         // This happens in every handover or start of the app, and the caller logs it if it lasts.
         Err(err) => return answer_and_close(&caller, Answer::No(rejection(router, &err, Some(port.app)))).await,

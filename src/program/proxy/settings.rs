@@ -35,6 +35,8 @@ pub struct Port {
     pub number: u16,
     /// The app's address.
     pub app: SocketAddr,
+    /// True if the entry names the app's IP, which the proxy then uses as written.
+    pub is_app_ip_given: bool,
 }
 
 impl Port {

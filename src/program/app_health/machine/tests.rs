@@ -26,7 +26,7 @@ fn probe() -> Option<Probe> {
 
 fn sidecar() -> WatchedApp {
     WatchedApp {
-        ports: vec![Port { protocol: Protocol::Http, address: None, number: 9080, app: APP }],
+        ports: vec![Port { protocol: Protocol::Http, address: None, number: 9080, app: APP, is_app_ip_given: false }],
         startup_check: None,
         readiness_check: None,
         liveness_check: None,

@@ -126,7 +126,7 @@ impl PeerAdmission {
     }
 
     async fn connect(&self, router: &Router, port: Port) -> Result<Upstream, GateError> {
-        let upstream = router.gate.admit(port.app).await?;
+        let upstream = router.gate.admit(port).await?;
         if upstream.admission.token == self.token { Ok(upstream) } else { Err(GateError::NotLeading) }
     }
 
@@ -141,7 +141,7 @@ impl PeerAdmission {
         let give_up_at = clock::now() + router.context.hold.handover;
         loop {
             let connected = match &admission {
-                Some(admission) => router.gate.connect(port.app, Rc::clone(admission)).await,
+                Some(admission) => router.gate.connect(port, Rc::clone(admission)).await,
                 None => self.connect(router, port).await,
             };
             if !matches!(connected, Err(GateError::TimedOut)) || clock::now() >= give_up_at {
