@@ -227,6 +227,6 @@ Install the chart redleader-monitoring once instead.
   {{- $hasRole := and .Values.rbac.create (or (include "redleader.internal.publishes" .) .Values.lease.enabled) -}}
   {{- if and $hasRole (eq (include "redleader.serviceAccountName" .) "default") -}}
 WARNING: The replicas' Role is bound to the service account default, which other pods of the namespace use too.
-They get its RBAC permissions, such as to patch every pod. Set serviceAccount.name to an account for this release only.
+They get its RBAC permissions. Set serviceAccount.name to an account for this release only.
   {{- end }}
 {{- end -}}

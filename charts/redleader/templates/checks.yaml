@@ -1,11 +1,6 @@
 {{- /* Validates the values, and renders no object. */ -}}
 {{- include "redleader.checks" . -}}
 
-{{- $version := .Capabilities.KubeVersion.Version -}}
-{{- if and .Values.admissionPolicy.enabled (semverCompare "<1.30.0-0" $version) -}}
-  {{- fail (printf "admissionPolicy.enabled needs Kubernetes 1.30, and this is %s: leave it out" $version) -}}
-{{- end -}}
-
 {{- if .Values.nodes.minDomains -}}
   {{- if not (kindIs "invalid" .Values.nodes.topologySpreadConstraints) -}}
     {{- fail "nodes.minDomains has no effect with nodes.topologySpreadConstraints: set minDomains in that list" -}}
