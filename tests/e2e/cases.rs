@@ -5,6 +5,7 @@ mod argocd;
 mod broken_apps;
 mod chart_safety;
 mod chart_values;
+mod client_address;
 mod component;
 mod dead_watch;
 mod deletions;
@@ -29,8 +30,10 @@ mod network;
 mod nodes;
 mod operations;
 mod outages;
+mod own_objects;
 mod partitions;
 mod policies;
+mod policy_installs;
 mod proxy;
 mod proxy_rendering;
 mod published;
@@ -85,6 +88,7 @@ pub fn all() -> Vec<Case> {
         wrapped_probes::CASES,
         api::CASES,
         chart_safety::CASES,
+        client_address::CASES,
         component::CASES,
         kinds::CASES,
         kept_connections::CASES,
@@ -107,6 +111,7 @@ pub fn all() -> Vec<Case> {
         network::CASES,
         nodes::CASES,
         policies::CASES,
+        policy_installs::CASES,
         proxy_rendering::CASES,
         published::CASES,
         published_access::CASES,
@@ -115,6 +120,7 @@ pub fn all() -> Vec<Case> {
         stuck_pods::CASES,
         rendering::CASES,
         route_rendering::CASES,
+        own_objects::CASES,
         tools::CASES,
         tutorial::CASES,
         zones::CASES,

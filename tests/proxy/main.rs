@@ -8,6 +8,7 @@
     reason = "a test may panic and print, and nothing here is anyone's API"
 )]
 
+mod app_address;
 mod apps;
 mod diagnostics;
 #[allow(dead_code, reason = "some of it is only for tests/handover")]

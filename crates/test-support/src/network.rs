@@ -1,8 +1,13 @@
 //! A network namespace for one replica, in which packets can be dropped silently. Needs root.
 
+use std::fs::File;
+use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
+
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use super::ports::Port;
 use super::process::{Process, run};
@@ -20,6 +25,9 @@ pub struct Network {
 }
 
 impl Network {
+    /// The name of the link inside the namespace.
+    pub const INTERFACE: &str = "far";
+
     /// Creates a namespace and brings its link up.
     pub fn start() -> Self {
         let mut holder = Command::new("unshare");
@@ -30,7 +38,8 @@ impl Network {
         eventually("the holder enters its own network namespace", TIMEOUT, || {
             std::fs::read_link(format!("/proc/{pid}/ns/net")).ok().filter(|namespace| *namespace != own)
         });
-        let (near, far) = (network.link(), "far");
+        let near = network.link();
+        let far = Self::INTERFACE;
         network.ip(&["link", "add", &near, "type", "veth", "peer", "name", far, "netns", &pid]);
         network.ip(&["addr", "add", &format!("{}/30", network.ours()), "dev", &near]);
         network.ip(&["link", "set", &near, "up"]);
@@ -47,6 +56,38 @@ impl Network {
     /// Returns the address inside the namespace.
     pub fn theirs(&self) -> String {
         self.address(2)
+    }
+
+    /// Gives both ends of the link a unique local IPv6 address, and returns the one inside the namespace.
+    pub fn add_ipv6(&self) -> IpAddr {
+        let address = |host: u16| IpAddr::from([0xfd72, 0x6c00, 0, self.number.number(), 0, 0, 0, host]);
+        self.ip(&["addr", "add", &format!("{}/64", address(1)), "dev", &self.link(), "nodad"]);
+        self.inside("ip", &["addr", "add", &format!("{}/64", address(2)), "dev", Self::INTERFACE, "nodad"]);
+        address(2)
+    }
+
+    /// Returns a listener inside the namespace.
+    pub fn listen(&self, address: SocketAddr) -> TcpListener {
+        let namespace = File::open(self.path()).expect("the holder is running");
+        let bind = || {
+            move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).expect("we are root");
+            TcpListener::bind(address).expect("the address is free")
+        };
+        // A socket stays in the namespace of the thread that has created it.
+        std::thread::scope(|scope| scope.spawn(bind).join().unwrap())
+    }
+
+    /// Returns a command that runs inside the namespace.
+    pub fn command(&self, program: &str, args: &[&str]) -> Command {
+        let mut command = Command::new("nsenter");
+        command.args([&format!("--net={}", self.path()), "--", program]).args(args);
+        command
+    }
+
+    /// Runs a program inside the namespace. Panics if it fails.
+    #[track_caller]
+    pub fn inside(&self, program: &str, args: &[&str]) {
+        succeed(program, &mut self.command(program, args));
     }
 
     /// Drops all packets from and to this port of ours, as if its host had lost power.
@@ -92,6 +133,10 @@ impl Network {
         std::net::Ipv4Addr::from(base + u32::from(self.number.number()) * 4 + host).to_string()
     }
 
+    fn path(&self) -> String {
+        format!("/proc/{}/ns/net", self.holder.pid())
+    }
+
     fn link(&self) -> String {
         format!("rl{}", self.number.number())
     }
@@ -99,12 +144,6 @@ impl Network {
     #[track_caller]
     fn ip(&self, args: &[&str]) {
         succeed("ip", Command::new("ip").args(args));
-    }
-
-    #[track_caller]
-    fn inside(&self, program: &str, args: &[&str]) {
-        let network = format!("--net=/proc/{}/ns/net", self.holder.pid());
-        succeed(program, Command::new("nsenter").args([&network, "--", program]).args(args));
     }
 }
 

@@ -8,7 +8,7 @@ mod drift;
 mod helm;
 mod scrape;
 mod server;
-mod shell;
+pub mod shell;
 mod slow_stop;
 mod subject;
 mod twins;
