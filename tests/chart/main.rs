@@ -4,6 +4,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod admission_policy;
 mod compatibility;
 mod defaults;
 mod examples;

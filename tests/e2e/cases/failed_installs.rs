@@ -92,8 +92,8 @@ fn quota(cluster: &Cluster) {
         "--resource=secrets,configmaps,services,serviceaccounts,deployments,statefulsets,pdb,roles,rolebindings";
     cluster.kubectl(&["create", "role", "-n", "quota", "ci", "--verb=*", permissions]);
     cluster.kubectl(&["create", "rolebinding", "-n", "quota", "ci", "--role=ci", "--user=ci"]);
-    let as_ci_user =
-        |values| release.put("install", &chart(), &["--dry-run=server", "--kube-as-user=ci", "--set", values]);
+    let flags = ["--dry-run=server", "--kube-as-user=ci", "--set=admissionPolicy.enabled=false", "--set"];
+    let as_ci_user = |values| release.put("install", &chart(), &[&flags[..], &[values]].concat());
     fails_with(&as_ci_user("allReplicasStopped=true"), &["or set wait.enabled=false"]);
     fails_with(&as_ci_user("wait.enabled=false"), &["or set allReplicasStopped=true"]);
     must_succeed("without read permissions", as_ci_user("wait.enabled=false,allReplicasStopped=true"));

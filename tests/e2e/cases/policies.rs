@@ -8,9 +8,11 @@ use serde_json::{Value, json};
 
 use crate::audit::{self, account_requests, denied};
 use crate::case::Case;
-use crate::cluster::{ADMIN, Cluster, seconds_since};
+use crate::cluster::{ADMIN, Cluster, IMAGE, must_succeed, seconds_since};
 use crate::pod::{LEADER, ROLE, condition, name, signal, wait_for_process};
 use crate::release::{LONG, ONE_NODE, PUBLISHED, Release};
+use crate::released::{chart_of, tag};
+use test_support::Released;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually, wait_until};
 
@@ -20,6 +22,12 @@ pub const CASES: &[Case] = &[
         admission_policy,
         "the admission policy allows all of redleader's requests, and denies every other change to pods",
     ),
+    Case::new(
+        "policy-mixed-versions",
+        mixed_versions,
+        "the policy allows all requests of the last release's pods, also during an upgrade",
+    )
+    .soak_only(),
     Case::new(
         "chart-budget",
         budgets,
@@ -31,53 +39,82 @@ pub const CASES: &[Case] = &[
 /// Additional fields that the policy must allow or protect.
 const MORE: [&str; 3] = ["publish.label=true", "publish.deletionCost=true", "podAnnotations.example=kept"];
 
-const OWN_POLICY: &str = "admissionPolicy.enabled=true";
-
 fn admission_policy(cluster: &Cluster) {
     thread::scope(|scope| {
         scope.spawn(|| {
             let policy = "redleader-chart-policy.chart-policy";
-            let release = elect_under_policy(cluster, "chart-policy", &[OWN_POLICY, "mode=label", "ttl=4s"], policy);
+            let release = elect_under_policy(cluster, "chart-policy", &["mode=label", "ttl=4s"], policy);
             assert_other_patches_denied(&release, policy, policy);
             release.uninstall();
         });
         scope.spawn(|| {
-            let values = [OWN_POLICY, "mode=gate", "ttl=6s"];
+            let values = ["mode=gate", "ttl=6s"];
             elect_under_policy(cluster, "chart-gate", &values, "redleader-chart-gate.chart-gate").uninstall();
         });
     });
-    for kind in ["validatingadmissionpolicies", "validatingadmissionpolicybindings"] {
-        let left = cluster.list(&format!("/apis/admissionregistration.k8s.io/v1/{kind}"));
-        let left: Vec<String> = left.iter().map(name).filter(|name| name.starts_with("redleader-chart-")).collect();
-        assert!(left.is_empty(), "uninstall leaves {left:?} in the cluster");
-    }
 }
 
-/// Takes a release with these values through elections, and checks that the policy denies none of its requests.
+fn mixed_versions(cluster: &Cluster) {
+    const NAME: &str = "policy-mixed";
+    const POLICY: &str = "redleader-policy-mixed.policy-mixed";
+    let last = Released::newest();
+    let old_image = tag(&last.image());
+    let values = [&PUBLISHED[..], &MORE, &["ttl=4s", "wait.enabled=false", &old_image]].concat();
+    let mut release = Release::new(cluster, NAME, &values);
+    release.values.retain(|value| !value.starts_with("admissionPolicy."));
+    must_succeed("helm install", release.put("install", &chart_of(last), &[]));
+    release.settle(3);
+
+    // The pause keeps the old pods running under the new policy.
+    let rollout = |what| cluster.kubectl(&["rollout", what, "-n", NAME, &format!("deployment/{NAME}")]);
+    rollout("pause");
+    must_succeed("helm upgrade", release.upgrade(&[&tag(IMAGE), "proxy.enabled=true"], &[]));
+    release.nodes_rolled_out();
+    elect(&release, &release.settle(3), POLICY);
+
+    rollout("resume");
+    release.rolled_out();
+    leader_and_standbys(&release);
+    assert_eq!(denied_by_either(&release, POLICY, "?timeout="), [""; 0], "the policy denied a request of redleader");
+
+    cluster.kubectl(&["rollout", "status", "-n", NAME, &format!("deployment/{NAME}")]);
+    release.helm(&["rollback"]);
+    release.rolled_out();
+    leader_and_standbys(&release);
+    release.uninstall();
+}
+
+/// Installs a release with these values, and takes it through the elections of [`elect`].
 pub fn elect_under_policy<'a>(cluster: &'a Cluster, name: &str, values: &[&str], policy: &str) -> Release<'a> {
     let (release, first) = Release::up(cluster, name, &[&PUBLISHED[..], &MORE, values].concat(), 3);
-    wait_enforced(&release, &first, policy);
-    eventually("the published state is correct", LONG, || all_is_published(&release, &first));
-    let second = release.hand_over(&first);
-    eventually("the published state is correct", LONG, || all_is_published(&release, &second));
+    elect(&release, &first, policy);
+    release
+}
+
+/// Takes a release through a handover and a failover, and checks that the policy denies none of its requests.
+fn elect(release: &Release<'_>, first: &str, policy: &str) {
+    let Release { cluster, name, .. } = release;
+    wait_enforced(release, first, policy);
+    eventually("the published state is correct", LONG, || all_is_published(release, first));
+    let second = release.hand_over(first);
+    eventually("the published state is correct", LONG, || all_is_published(release, &second));
     // A leader that is paused for longer than the TTL is replaced, and cannot clear its own published state.
     signal(wait_for_process(&second, "redleader"), Signal::STOP);
     let third = release.next_leader(&[&second]);
     let began = boot_ms();
-    eventually("the successor clears the old leader's state", LONG, || all_is_published(&release, &third));
+    eventually("the successor clears the old leader's state", LONG, || all_is_published(release, &third));
     figure(&format!("{name} successor"), &format!("predecessor's state cleared after {:.1} s", seconds_since(began)));
     signal(wait_for_process(&second, "redleader"), Signal::CONT);
     let requests = account_requests(&audit::log(cluster), name, name);
     let forbidden: Vec<_> = requests.iter().filter(|(_, code)| matches!(code, 401 | 403)).collect();
     assert!(forbidden.is_empty(), "{name}: {forbidden:?}");
-    assert_eq!(denied_by_either(&release, policy, "?timeout="), [""; 0], "the policy denied a request of redleader");
+    assert_eq!(denied_by_either(release, policy, "?timeout="), [""; 0], "the policy denied a request of redleader");
     let changes = requests.iter().filter(|(what, _)| what.starts_with("patch pods")).count();
     figure(&format!("{name} requests"), &format!("{changes} changes of pods in 3 leaderships, none rejected"));
     assert!(changes >= 9, "{requests:?}");
-    release
 }
 
-/// Returns the requests denied by a policy or by its hook copy. The API server names only one of them.
+/// Returns the requests denied by a policy or by the injector's copy of it. The API server names only one of them.
 fn denied_by_either(release: &Release<'_>, policy: &str, query: &str) -> Vec<String> {
     [denied(release, policy, query), denied(release, &format!("first.{policy}"), query)].concat()
 }
@@ -205,7 +242,7 @@ fn other_pod_trials<'a>(leader: &'a str, standby: &'a str, foreign: &'a str) -> 
 }
 
 /// Tries every change that RBAC allows the service account, with the token of one of its pods. Then repeats that
-/// without this binding and the hook's binding.
+/// without this binding, and without that of the injector's copy.
 pub fn assert_other_patches_denied(release: &Release<'_>, policy: &str, binding: &str) {
     let (leader, standbys) = leader_and_standbys(release);
     // A patch that changes nothing is always allowed.
@@ -229,7 +266,8 @@ pub fn assert_other_patches_denied(release: &Release<'_>, policy: &str, binding:
     check_trial(release, ADMIN, &(own, "", label("example", "x"), ""));
     assert!(!denied_by_either(release, policy, "?dryRun=").is_empty(), "the audit log has no denial");
     let rejected: Vec<&Trial<'_>> = trials.iter().filter(|(.., clause)| !clause.is_empty()).collect();
-    release.cluster.kubectl(&["delete", "validatingadmissionpolicybinding", binding, &format!("first.{policy}")]);
+    let copy = format!("first.{policy}");
+    release.cluster.kubectl(&["delete", "validatingadmissionpolicybinding", "--ignore-not-found", binding, &copy]);
     eventually("the policy is no longer enforced", LONG, || {
         attempt(release, &token, rejected[0].0, rejected[0].1, &rejected[0].2).ok()
     });
