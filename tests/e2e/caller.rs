@@ -177,9 +177,10 @@ pub fn assert_no_call_fails(what: &str, address: &str, action: impl FnOnce()) ->
     answered.len()
 }
 
-/// Makes one call on a new connection, because a Service balances connections.
+/// Makes one call on a new connection, because a Service balances connections. An error of the proxy is no answer.
 pub fn call(address: &str) -> Option<String> {
-    get(address, "/").map(|(_, name)| name).filter(|name| !name.is_empty())
+    let (status, name) = get(address, "/")?;
+    (status == 200 && !name.is_empty()).then_some(name)
 }
 
 /// Like [`call`], but from a source port that no recent call has used. For two minutes, conntrack sends a connection to

@@ -169,7 +169,7 @@ pub fn run(cases: Vec<Case>, words: &[String]) -> ExitCode {
     let cluster = Cluster::up();
     let outcomes: Vec<Outcome> =
         Stage::ALL.into_iter().flat_map(|stage| run_stage(stage, &selected, &cluster)).collect();
-    if setting("KEEP").is_none() {
+    if setting("KEEP").is_none() && setting("REUSE").is_none() {
         cluster.down();
     }
     let count = |wanted| outcomes.iter().filter(|outcome| **outcome == wanted).count();

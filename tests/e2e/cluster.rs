@@ -42,19 +42,14 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the cluster and imports the images. This thread, and all that it starts, moves to the cluster's network
-    /// namespace.
+    /// Starts the cluster and imports the images, except with REUSE=1. This thread, and all that it starts, moves to the
+    /// cluster's network namespace.
     pub fn up() -> Self {
-        let began = boot_ms();
         let root = PathBuf::from(setting("CLUSTER_DIR").unwrap_or_else(|| "/tmp/redleader-e2e".into()));
-        if setting("API_ONLY").is_some() {
-            script("cluster", &["api"]);
-        } else {
-            script("cluster", &["up"]);
-            figure("cluster", &format!("two nodes Ready after {:.1} s", seconds_since(began)));
-            images(&root);
-            import_last_release(&root);
+        if setting("REUSE").is_none() {
+            start(&root);
         }
+
         let netns = Path::new("/run/netns").join(root.file_name().expect("the cluster's directory has a name"));
         enter(&netns).unwrap_or_else(|err| panic!("{}: {err}", netns.display()));
         let (proxy, port) = proxy(&root);
@@ -249,6 +244,19 @@ fn proxy(root: &Path) -> (Process, u16) {
     let line = eventually("kubectl proxy prints its port", LONG, || proxy.stdout().into_iter().next()).text;
     let port = line.trim().rsplit(':').next().and_then(|port| port.parse().ok());
     (proxy, port.unwrap_or_else(|| panic!("kubectl proxy printed {line:?}")))
+}
+
+fn start(root: &Path) {
+    if setting("API_ONLY").is_some() {
+        script("cluster", &["api"]);
+        return;
+    }
+
+    let began = boot_ms();
+    script("cluster", &["up"]);
+    figure("cluster", &format!("two nodes Ready after {:.1} s", seconds_since(began)));
+    images(root);
+    import_last_release(root);
 }
 
 /// Builds and imports every image.

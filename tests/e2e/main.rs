@@ -15,6 +15,7 @@
 //! * `argocd`: the real Argo CD, and an Application with its Git repository.
 //! * `values_checker`: the validation of a values file.
 //! * `caller`, `poller`: background clients of the Service and of a replica's endpoints.
+//! * `clients`: a keep-alive client and one with new connections, whose answers must come from a leader.
 //! * `load`, `endpoint_watch`: callers whose requests are checked against the apps' logs, and the Service's endpoints.
 //! * `pooled_client`, `traefik`: an ordinary HTTP client for callers at a fixed rate, and the ingress controller.
 //! * `witness`, `container_logs`: the mutual exclusion check on the replicas' logs, and their collector.
@@ -24,7 +25,8 @@
 //!
 //! `e2e` runs all cases, except those that run only with SCALE=soak, which it lists.
 //! `e2e WORD…` runs the cases whose names contain one of the words, and `e2e --list` lists them. KEEP=1 keeps the
-//! cluster for debugging. API_ONLY=1 starts only the API server, which is enough for the cases that run no pods.
+//! cluster for debugging, and REUSE=1 runs cases on such a cluster, with the images that it has. API_ONLY=1 starts only
+//! the API server, which is enough for the cases that run no pods.
 
 #![allow(
     unreachable_pub,
@@ -42,6 +44,7 @@ mod bench;
 mod caller;
 mod case;
 mod cases;
+mod clients;
 mod cluster;
 mod container_logs;
 mod endpoint_watch;

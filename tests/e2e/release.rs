@@ -57,9 +57,13 @@ impl<'a> Release<'a> {
             NO_PROXY.into(),
         ]
         .into();
-        // Kubernetes 1.29 has no admission policies.
+
+        // Kubernetes 1.29 has no admission policies. The chart asks about the policy if the app shares the token, as a
+        // wrapped one does.
         if is_oldest_kubernetes() {
             all.push("admissionPolicy.enabled=false".into());
+        } else if values.iter().any(|value| value.contains("wrap.enabled=true")) {
+            all.push("admissionPolicy.enabled=true".into());
         }
 
         all.extend(values.iter().map(|value| (*value).to_owned()));

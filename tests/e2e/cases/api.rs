@@ -4,10 +4,13 @@ use std::thread;
 use std::time::Duration;
 
 use rustix::process::Signal;
+use serde_json::Value;
 
 use crate::caller::Caller;
 use crate::case::{Case, Stage};
 use crate::cases::events::LEASE;
+use crate::cases::tutorial::{SERVICE, readme};
+use crate::clients::{Clients, Requests};
 use crate::cluster::{Cluster, seconds_since};
 use crate::pod::{
     failed_extends, leading, leads_with_token, pod_named, redleader, resign, signal, slow_report, wait_next_leader,
@@ -32,9 +35,11 @@ pub fn outage_length() -> Duration {
 
 fn stopped(cluster: &Cluster) {
     let witness = Witness::start(cluster, "api-outage-lease", "redleader");
-    let ((release, leader), (on_lease, _)) = thread::scope(|scope| {
+    let ((release, leader), (on_lease, _), readme) = thread::scope(|scope| {
         let on_lease = scope.spawn(|| Release::up(cluster, "api-outage-lease", LEASE.values, 3));
-        (Release::up(cluster, "api-outage", &PUBLISHED, 3), on_lease.join().expect("the release is installed"))
+        let readme = scope.spawn(|| ReadmeInstall::new(cluster));
+        let published = Release::up(cluster, "api-outage", &PUBLISHED, 3);
+        (published, on_lease.join().expect("the release is installed"), readme.join().expect("the README's install"))
     });
     release.wait_published(&leader);
     survives_short_outage(&on_lease);
@@ -58,6 +63,7 @@ fn stopped(cluster: &Cluster) {
     assert!(leading(&pods_on_lease).is_none(), "a replica leads although it cannot renew the Lease");
     resign(redleader(&leader), COOLDOWN);
     let next = wait_next_leader(&pods, &[&leader]);
+    let requests = readme.resign();
     drop(outage);
     eventually("the API server is back", LONG, || cluster.get("/api/v1/nodes"));
     let back = boot_ms();
@@ -73,6 +79,42 @@ fn stopped(cluster: &Cluster) {
     wait_next_leader(&pods_on_lease, &[&first]);
     on_lease.uninstall();
     witness.finish().assert_clean("lease by the logs");
+    readme.finish(&requests);
+}
+
+/// The README's default install, with all that its clients need to know during an outage.
+struct ReadmeInstall<'a> {
+    release: Release<'a>,
+    witness: Witness,
+    pods: Vec<Value>,
+    service: String,
+}
+
+impl<'a> ReadmeInstall<'a> {
+    fn new(cluster: &'a Cluster) -> Self {
+        let (release, witness) = readme::install(cluster, "api-outage-readme");
+        let service = release.service_named(SERVICE);
+        release.wait_serving(&service);
+        Self { pods: release.pods(), release, witness, service }
+    }
+
+    /// Makes the leader resign. The Service keeps selecting its pod, but both clients must reach the successor.
+    fn resign(&self) -> Requests {
+        let former = wait_next_leader(&self.pods, &[]);
+        let clients = Clients::start(&self.service);
+        resign(redleader(&former), COOLDOWN);
+        clients.wait_for(&wait_next_leader(&self.pods, &[&former]));
+        clients.wait_served();
+
+        let requests = clients.finish();
+        figure("the README's install, resign without the API server", &requests.to_string());
+        requests
+    }
+
+    fn finish(self, requests: &Requests) {
+        requests.assert_only_leaders_answered("resign without the API server", &self.witness.finish());
+        self.release.cluster.kubectl(&["delete", "namespace", &self.release.name, "--wait=false"]);
+    }
 }
 
 /// Checks that a leader on a Lease survives a 5 s outage.

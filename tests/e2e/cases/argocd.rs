@@ -4,14 +4,17 @@ use std::time::Duration;
 
 use super::gated::app::App;
 use super::operations::manual;
+use super::tutorial::readme::{requests_during, resign};
+use super::tutorial::upgrade::QUESTION;
 use super::unreachable::shared::{GATED, Leader};
 use crate::argocd::Application;
 use crate::caller::assert_no_call_fails;
 use crate::case::Case;
-use crate::cluster::{Cluster, WEB_2, must_succeed, seconds_since};
+use crate::cluster::{Cluster, IMAGE, WEB_2, must_succeed, seconds_since};
 use crate::release::{LONG, Release, chart};
+use crate::released::{chart_of, tag};
 use crate::witness::Witness;
-use test_support::{boot_ms, figure, stays_true};
+use test_support::{Released, boot_ms, figure, stays_true, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new("argocd-default", all_bad_at_once, "Argo CD applies the revert of bad images, and keeps the password"),
@@ -19,6 +22,8 @@ pub const CASES: &[Case] = &[
         .soak_only(),
     Case::new("argocd-gated", gated_install, "it does so with gated pods and their health check").soak_only(),
     Case::new("argocd-hooks", with_hooks, "the hooks block that revert, and turning them off keeps the leader")
+        .soak_only(),
+    Case::new("argocd-upgrade", upgrade, "an upgrade of the last release waits for the answer about the proxy")
         .soak_only(),
 ];
 
@@ -50,7 +55,8 @@ impl<'a> Managed<'a> {
     /// Starts Argo CD for a release with the example's values, the test cluster's images, and these values.
     fn new(cluster: &'a Cluster, name: &str, values: &[&str]) -> Self {
         // The default policy would keep the kubelet busy with pulls that cannot succeed.
-        let release = Release::new(cluster, name, &[&["nodes.imagePullPolicy=Never"], values].concat());
+        let mut release = Release::new(cluster, name, &[&["nodes.imagePullPolicy=Never"], values].concat());
+        release.leave_proxy_unset();
         let application = Application::new(&release);
         Self { app: App { release, witness: Witness::start(cluster, name, "redleader") }, application }
     }
@@ -150,6 +156,41 @@ fn each_change(managed: &mut Managed<'_>) {
     for pod in managed.app.release.pods_of("node") {
         assert_eq!(pod["spec"]["containers"][0]["resources"]["limits"]["memory"], "200Mi");
     }
+}
+
+/// Upgrades an Application whose values do not choose the proxy, like the last release's example, and reverts that.
+fn upgrade(cluster: &Cluster) {
+    let last = Released::newest();
+    let mut managed = Managed::new(cluster, "argocd-upgrade", &["proxy=null", &tag(&last.image())]);
+    let old_values = managed.app.release.values.clone();
+    managed.application.commit(&managed.app.release, &chart_of(last));
+    managed.settle();
+    let password = managed.app.release.password();
+    let old_pods = managed.app.release.ready();
+
+    managed.app.release.values.push(tag(IMAGE));
+    managed.commit();
+    wait_until("Argo CD shows the question", LONG, || {
+        let conditions = managed.application.status()["conditions"].to_string();
+        QUESTION.iter().all(|word| conditions.contains(word))
+    });
+    assert_eq!(managed.app.release.all_pods().len(), old_pods.len(), "a rollout has begun");
+    assert_eq!(managed.app.release.ready(), old_pods);
+
+    // The example has the answer.
+    managed.app.release.values.retain(|value| value != "proxy=null");
+    managed.commit();
+    managed.settle();
+    let requests = requests_during(&managed.app.release, &managed.app.release.service(), "resign", resign);
+
+    managed.app.release.values = old_values;
+    managed.application.commit(&managed.app.release, &chart_of(last));
+    managed.settle();
+    assert_eq!(managed.app.release.password(), password);
+
+    drop(managed.application);
+    requests.assert_only_leaders_answered("after the upgrade", &managed.app.finish());
+    assert_eq!(requests.failed(), 0, "{requests}");
 }
 
 /// Leaves the hooks on, and so shows that the other cases can fail.

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use super::events::{self, GATED, LABEL, LOST, Mode};
 use super::gated::app::{AS_IN_README, App, GRACE};
+use super::proxy::handovers::PROXY;
 use super::unreachable::second_node;
 use super::unreachable::shared::{APP_STAYS_DOWN, Leader, wait_for_answer};
-use crate::caller::{Caller, get_within};
+use crate::caller::get_within;
 use crate::case::{Case, Stage, in_parallel};
+use crate::clients::{Clients, Requests};
 use crate::cluster::{Cluster, must_succeed};
 use crate::pod::{self, SLOW_TIMEOUT};
 use test_support::{boot_ms, figure, let_time_pass};
@@ -37,77 +39,99 @@ fn both_installs(cluster: &Cluster) {
 }
 
 fn all_events(cluster: &Cluster, mode: &Mode) {
-    let values = [mode.values, &[AS_IN_README, APP_STAYS_DOWN]].concat();
+    let values = [mode.values, &[AS_IN_README, PROXY, APP_STAYS_DOWN]].concat();
     let turn = take_turn();
-    let mut app = App::install(cluster, &format!("downtimes-{}", mode.name), &values);
+    let mut subject = Subject::new(App::install(cluster, &format!("downtimes-{}", mode.name), &values));
     drop(turn);
 
     // The kubelet delays a container's second restart, so each run begins with new pods.
     for _ in 0..RUNS {
-        measure_event(&mut app, mode, events::ROLLOUT);
+        subject.measure_event(mode, events::ROLLOUT);
 
-        wait_a_minute(&app);
-        measure(&mut app, "kill -9 of redleader after a minute", kill_sidecar);
+        wait_a_minute(&subject.app);
+        subject.measure("kill -9 of redleader after a minute", kill_sidecar);
 
-        wait_a_minute(&app);
-        measure(&mut app, "a hung app with the default probe", hang_app);
+        wait_a_minute(&subject.app);
+        subject.measure("a hung app with the default probe", hang_app);
 
-        measure(&mut app, "a crashed app that stays down", crash_app);
+        subject.measure("a crashed app that stays down", crash_app);
         for event in [events::RESIGN, events::KILL, events::KILL_APP, events::DELETE, events::EVICT, events::SCALE] {
-            measure_event(&mut app, mode, event);
+            subject.measure_event(mode, event);
         }
     }
 
     let turn = take_turn();
-    must_succeed("helm upgrade", app.release.upgrade(&["app.readinessProbe.periodSeconds=2"], &[]));
-    app.rollout_finished();
+    must_succeed("helm upgrade", subject.app.release.upgrade(&["app.readinessProbe.periodSeconds=2"], &[]));
+    subject.app.rollout_finished();
     drop(turn);
 
     for _ in 0..RUNS {
-        wait_a_minute(&app);
-        measure(&mut app, "a hung app with a probe every 2 s", hang_app);
+        wait_a_minute(&subject.app);
+        subject.measure("a hung app with a probe every 2 s", hang_app);
     }
 
     let _turn = take_turn();
-    app.finish();
+    subject.finish();
 }
 
 fn node_lost(cluster: &Cluster) {
     for mode in [LABEL, GATED] {
-        let values = [mode.values, &[AS_IN_README]].concat();
-        let mut app = second_node::install(cluster, &format!("downtimes-{}", mode.name), REPLICAS, &values).app;
+        let values = [mode.values, &[AS_IN_README, PROXY]].concat();
+        let placed = second_node::install(cluster, &format!("downtimes-{}", mode.name), REPLICAS, &values);
+        let mut subject = Subject::new(placed.app);
 
         for _ in 0..RUNS {
-            second_node::move_leader(&app);
-            measure(&mut app, "loss of the leader's Kubernetes node", lose_node);
+            second_node::move_leader(&subject.app);
+            subject.measure("loss of the leader's Kubernetes node", lose_node);
         }
-        app.finish();
+        subject.finish();
     }
 }
 
-/// Reports the longest time for which the Service does not answer during an action on the leader.
-fn measure(app: &mut App<'_>, event: &str, action: impl FnOnce(&mut App<'_>, &str)) {
-    let _turn = take_turn();
-    let leader = wait_for_rest(app);
-    let caller = Caller::start(&app.release.service());
-    let_time_pass("baseline calls", Duration::from_millis(500));
-
-    action(app, &leader);
-    wait_for_rest(app);
-
-    let gap = Duration::from_millis(caller.finish().gap());
-    figure(&format!("{} x {event}", app.release.name), &format!("nobody answered for {:.1} s", gap.as_secs_f64()));
-    assert!(gap < GRACE, "{event}: the outage lasted a whole app grace");
+/// An install, and the requests of each event so far.
+struct Subject<'a> {
+    app: App<'a>,
+    events: Vec<(String, Requests)>,
 }
 
-fn measure_event(app: &mut App<'_>, mode: &Mode, event: &str) {
-    let (_, inject) = events::EVENTS.into_iter().find(|(name, _)| *name == event).expect("a known event");
+impl<'a> Subject<'a> {
+    fn new(app: App<'a>) -> Self {
+        Self { app, events: Vec::new() }
+    }
 
-    measure(app, event, |app, leader| {
-        if let Some(dead) = inject(mode, &mut app.release, leader) {
-            app.witness.killed(leader, dead);
+    /// Reports the failed requests and the longest time without a response during an action on the leader.
+    fn measure(&mut self, event: &str, action: impl FnOnce(&mut App<'_>, &str)) {
+        let _turn = take_turn();
+        let leader = wait_for_rest(&self.app);
+        let clients = Clients::start(&self.app.release.service());
+
+        action(&mut self.app, &leader);
+        clients.wait_for(&wait_for_rest(&self.app));
+
+        let what = format!("{} x {event}", self.app.release.name);
+        let requests = clients.finish();
+        figure(&what, &requests.to_string());
+        assert!(requests.gap() < GRACE, "{event}: the outage lasted a whole app grace");
+        self.events.push((what, requests));
+    }
+
+    fn measure_event(&mut self, mode: &Mode, event: &str) {
+        let (_, inject) = events::EVENTS.into_iter().find(|(name, _)| *name == event).expect("a known event");
+
+        self.measure(event, |app, leader| {
+            if let Some(dead) = inject(mode, &mut app.release, leader) {
+                app.witness.killed(leader, dead);
+            }
+        });
+    }
+
+    /// Removes the release, and asserts that only leaders have answered.
+    fn finish(self) {
+        let report = self.app.finish();
+        for (what, requests) in self.events {
+            requests.assert_only_leaders_answered(&what, &report);
         }
-    });
+    }
 }
 
 /// Waits until every replica is ready and the Service has settled, and returns the leader.

@@ -37,7 +37,7 @@ pub const CASES: &[Case] = &[
     Case::new(
         "events-readme-gated",
         |cluster| all_events(cluster, &GATED),
-        "the README's gated install recovers from every event, and only the leader answers",
+        "the README's gated values recover from every event without the proxy, and only the leader answers",
     )
     .soak_only(),
     Case::new(

@@ -21,7 +21,7 @@ pub const CASES: &[Case] = &[Case::new(
 const IMAGE: &str = "localhost/keep-alive:1";
 const NO_REMEDY: &str = "none";
 
-/// An install of the README, and the first argument of tests/programs/apps/keep_alive.go.
+/// An install without the proxy, and the first argument of tests/programs/apps/keep_alive.go.
 struct Variant {
     install: &'static str,
     values: &'static str,

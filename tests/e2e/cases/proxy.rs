@@ -18,10 +18,14 @@ use handovers::{LEASE, REDIS, on_a_backend};
 use servers::Server::{Go, NodeJs};
 
 pub const CASES: &[Case] = &[
-    Case::new("proxy-gated-readme", gated::readme_install, "kept connections and streams follow a gated leader"),
+    Case::new(
+        "proxy-gated-readme",
+        gated::readme_install,
+        "kept connections and streams follow a gated leader, also through Services with a port's name or proxy.port",
+    ),
     Case::new("proxy-gated-others", gated::without_rollout_handover, "they do so with the wrapper, and on a Lease")
         .soak_only(),
-    Case::new("proxy-gated-ingress", gated::behind_an_ingress, "they do so through Traefik, after the guide's steps")
+    Case::new("proxy-gated-ingress", gated::behind_an_ingress, "they do so through Traefik, after one upgrade")
         .soak_only(),
     Case::new("proxy-gated-policy", gated::under_a_network_policy, "they do so under the chart's NetworkPolicy")
         .in_stage(Stage::Policies)

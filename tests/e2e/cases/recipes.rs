@@ -80,7 +80,7 @@ fn slow_start(cluster: &Cluster) {
 }
 
 fn behind_a_gateway(cluster: &Cluster) {
-    let values = [LEASE.1, "httpRoute.enabled=true,httpRoute.parentRefs[0].name=traefik"];
+    let values = [LEASE.1, "httpRoute.enabled=true,httpRoute.parentRefs[0].name=traefik,proxy.forwardedFor=keep"];
     let release = prepare(cluster, "recipe-lease-gateway", App::Pushgateway, &values);
     let traefik = Traefik::as_gateway(cluster, &release.name);
     check(release, App::Pushgateway, &traefik);

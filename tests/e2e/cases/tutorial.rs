@@ -1,29 +1,43 @@
 //! Runs the commands of the README, the Kubernetes tutorial and four guides, as a reader would paste them.
 
-mod upgrade;
+pub mod readme;
+pub mod upgrade;
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use crate::caller::assert_no_call_fails;
 use crate::case::Case;
-use crate::cases::monitoring_charts::operator::{self, OperatorCrds};
 use crate::cluster::{Cluster, cache, copy, must_succeed, package};
 use crate::pod::leading;
 use crate::release::{LONG, ONE_NODE, Release};
-use test_support::markdown::code_block;
 use test_support::tutorial::Step;
-use test_support::wait::{eventually, wait_until, within};
+use test_support::wait::{wait_until, within};
 use test_support::{Process, TempDir};
 
 pub const CASES: &[Case] = &[
-    Case::new("readme-default", follow_the_default_install, "the README's default install prints what it shows"),
-    Case::new("readme-gated", follow_the_gated_install, "so does its gated install, and the dashboards show it"),
+    Case::new(
+        "readme-default",
+        readme::default_install,
+        "in the README's default install, no handover fails a request, and only the leader answers",
+    ),
+    Case::new(
+        "readme-gated",
+        readme::gated_install,
+        "in its gated install, only the leader answers a Service of one's own, and the dashboards show it",
+    ),
     Case::new("tutorial", follow_the_tutorial, "the commands of the Kubernetes tutorial print what the page shows"),
     Case::new("gitops-commands", deploy_from_a_pipeline, "the GitOps guide's commands wait for the new revision"),
-    Case::new("upgrade-guide", upgrade::default_install, "the upgrade guide's commands upgrade the last release"),
-    Case::new("upgrade-variants", upgrade::other_installs, "so do those for gated pods, a pinned tag and Helm 3.9")
+    Case::new(
+        "upgrade-guide",
+        upgrade::default_install,
+        "the guide's upgrade of the last release asks about the proxy, turns it on, and rolls back",
+    ),
+    Case::new("upgrade-answers", upgrade::other_answers, "so it does for gated pods, and with the other answer")
+        .soak_only(),
+    Case::new("upgrade-variants", upgrade::other_commands, "so do its commands for a pinned tag and Helm 3.9")
+        .soak_only(),
+    Case::new("upgrade-unasked", upgrade::without_a_question, "mode all and --reuse-values get no question")
         .soak_only(),
 ];
 
@@ -33,68 +47,26 @@ const MODES_GUIDE: &str = include_str!("../../../docs/guides/modes.md");
 const MONITORING_GUIDE: &str = include_str!("../../../docs/guides/monitoring.md");
 const GITOPS_GUIDE: &str = include_str!("../../../docs/guides/gitops.md");
 
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The Service of the release `my-app`.
+pub const SERVICE: &str = "my-app-redleader";
+
 /// Returns the text under a heading, up to the next heading of any level.
-fn section_of(page: &'static str, title: &str) -> &'static str {
+fn section_of<'a>(page: &'a str, title: &str) -> &'a str {
     let (_, rest) = page.split_once(&format!("## {title}\n")).unwrap_or_else(|| panic!("no heading {title}"));
     rest.split_once("\n##").map_or(rest, |(section, _)| section)
 }
 
-/// Returns the README's install, and the step that lists its pods.
-fn readme_steps() -> [Step; 2] {
-    let steps = Step::all(section_of(README, "Run on Kubernetes"));
+/// Returns the install in the README of a version, and the step that lists its pods.
+fn readme_steps(readme: &str, version: &str) -> [Step; 2] {
+    let steps = Step::all(section_of(readme, "Run on Kubernetes"));
     let [mut install, list]: [Step; 2] = steps.try_into().expect("the section has two blocks of commands");
 
     // The test cluster has its images already. The chart's default tag is the package's version.
-    let image = concat!("registry.example/redleader:", env!("CARGO_PKG_VERSION"));
+    let image = format!("registry.example/redleader:{version}");
     let build = format!("docker build --platform linux/amd64 -t {image} . && docker push {image}\n");
     install.commands = install.commands.strip_prefix(&build).expect("the README first builds the image").to_owned();
     [install, list]
-}
-
-fn follow_the_default_install(cluster: &Cluster) {
-    let mut shell = Shell::new(cluster, "readme-default");
-    let checks = Step::all(section_of(MONITORING_GUIDE, "Checking a sidecar"));
-    assert!(!checks.is_empty(), "the monitoring guide has commands that check a sidecar");
-
-    for step in readme_steps().iter().chain(&checks) {
-        shell.run(step);
-    }
-    shell.release.wait_serving(&shell.release.service_named("my-app-redleader"));
-    cluster.kubectl(&["delete", "namespace", "readme-default", "--wait=false"]);
-}
-
-fn follow_the_gated_install(cluster: &Cluster) {
-    let mut shell = Shell::new(cluster, "readme");
-    let saved = shell.directory.write("gated.yaml", &code_block("README.md", "Gate pods on readiness", "yaml"));
-
-    // The README tells the reader to add a flag to its install, and the guide spells out the result.
-    let [install, _] = readme_steps();
-    let gated = format!("{} --values gated.yaml\n", install.commands.trim_end());
-    let guide = section_of(MODES_GUIDE, "Installing gated pods");
-    assert_eq!(Step::all(guide)[0].commands, gated, "the guide's install is the README's with the gated values");
-
-    for step in Step::all(&guide.replace("gated.yaml", &saved.to_string_lossy())) {
-        shell.run(&step);
-    }
-    shell.wait_until_only_the_leader_is_ready();
-
-    // The README installs the monitoring chart in the namespace of kube-prometheus-stack.
-    cluster.namespace("monitoring");
-    let _crds = OperatorCrds::install(cluster);
-    let dashboards = Step::all(section_of(README, "Install the dashboards")).remove(0);
-    let in_guide = Step::all(section_of(MONITORING_GUIDE, "Installing the monitoring chart")).remove(0);
-    assert_eq!(in_guide.commands, dashboards.commands, "the monitoring guide has the README's command");
-    shell.run(&dashboards);
-    let prometheus = operator::start_prometheus(cluster, "monitoring", "readme");
-    eventually("the standbys are scraped too", LONG, || prometheus.value("sum(up)").filter(|up| *up == 3.0));
-    operator::check_overview(&prometheus, "readme", "redleader:readme/my-app-redleader", &shell.release.settle(3));
-
-    assert_no_call_fails("a mistyped image", &shell.release.service_named("my-app-redleader"), || {
-        cluster.kubectl(&["-n", "readme", "set", "image", "deploy/my-app-redleader", "app=localhost/web:typo"]);
-        shell.release.wait_for_missing_image();
-        wait_until("only the leader remains of the old pods", LONG, || shell.release.all_pods().len() == 4);
-    });
-    cluster.kubectl(&["delete", "namespace", "readme", "monitoring", "--wait=false"]);
 }
 
 fn follow_the_tutorial(cluster: &Cluster) {
@@ -112,7 +84,7 @@ fn follow_the_tutorial(cluster: &Cluster) {
         // The reader lists the endpoints again after each change of leader.
         if [" get endpointslices ", " resign", " delete pod "].iter().any(|word| step.commands.contains(word)) {
             let listed = shell.run_until(list, |printed| is_new_leader(&shell.release, printed.trim(), &leaders));
-            let answering = shell.release.wait_serving(&shell.release.service_named("my-app-redleader"));
+            let answering = shell.release.wait_serving(&shell.release.service_named(SERVICE));
             assert_eq!(answering, listed.trim(), "the listed pod answers the Service");
             leaders.push(answering);
         }
@@ -133,8 +105,10 @@ struct Shell<'a> {
 
 impl<'a> Shell<'a> {
     fn new(cluster: &'a Cluster, namespace: &str) -> Self {
-        let shell =
-            Self { release: Release::new(cluster, namespace, &[]), directory: TempDir::new(), jobs: Vec::new() };
+        let mut release = Release::new(cluster, namespace, &[]);
+        release.leave_proxy_unset();
+
+        let shell = Self { release, directory: TempDir::new(), jobs: Vec::new() };
         copy(&cluster.root().join("admin.kubeconfig"), &shell.directory.join("kubeconfig"));
         let select = shell.script(&format!("kubectl config set-context --current --namespace {namespace}"));
         must_succeed("set-context", sh(cluster, package(), &select).output().expect("sh is there"));
@@ -172,6 +146,14 @@ impl<'a> Shell<'a> {
         printed
     }
 
+    /// Runs a step that must fail, and returns its output.
+    #[track_caller]
+    fn run_failing(&self, step: &Step) -> String {
+        let (is_success, output) = paste(self.release.cluster, package(), &self.script(&step.commands));
+        assert!(!is_success, "{}has succeeded:\n{output}", step.commands);
+        output
+    }
+
     /// Returns a script in which a program in the shell's directory replaces the cluster's tool of the same name.
     fn script(&self, commands: &str) -> String {
         let directory = self.directory.path().display();
@@ -184,13 +166,14 @@ impl<'a> Shell<'a> {
             let leader = self.release.settle(3);
             self.release.all_pods().len() == 3 && self.release.ready() == [leader]
         });
-        self.release.wait_serving(&self.release.service_named("my-app-redleader"));
+        self.release.wait_serving(&self.release.service_named(SERVICE));
     }
 }
 
 /// Deploys with the guide's values, and then changes them. tests/it/contract runs the guide's last command.
 fn deploy_from_a_pipeline(cluster: &Cluster) {
-    let release = Release::new(cluster, "gitops-commands", &[ONE_NODE, "replicas=2", "fullnameOverride="]);
+    let mut release = Release::new(cluster, "gitops-commands", &[ONE_NODE, "replicas=2", "fullnameOverride="]);
+    release.leave_proxy_unset();
     let (_, section) = GITOPS_GUIDE.split_once("## Pipelines\n").expect("the guide has the heading");
     let [deploy, hook, _wait] = &Step::all(section)[..] else { panic!("the section has three blocks of commands") };
     let values =
@@ -222,7 +205,7 @@ fn deploy_from_a_pipeline(cluster: &Cluster) {
     run(deploy.commands.lines().next().expect("the first command applies the objects"));
     run(&hook.commands);
     assert_eq!(leading_revision(), Some("second".into()));
-    release.wait_serving(&release.service_named("my-app-redleader"));
+    release.wait_serving(&release.service_named(SERVICE));
 }
 
 /// Returns true if this pod leads, and is not the last of the earlier leaders.

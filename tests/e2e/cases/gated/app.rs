@@ -13,7 +13,7 @@ use test_support::wait::{eventually, let_time_pass, wait_until};
 
 pub const PROBE: &str = "app.port=8080,app.readinessProbe.httpGet.port=app,app.readinessProbe.httpGet.path=/ready,\
                          app.readinessProbe.periodSeconds=1";
-/// The values that undo the savings of [`App::new`], so that an install is that of the README.
+/// The values that undo the savings of [`App::new`], so that an install is the README's without its proxy.
 pub const AS_IN_README: &str = "nodes.count=3,app.readinessProbe.periodSeconds=10";
 pub const STARTS_IN_20_S: &str = "app.env[0].name=START_SECONDS,app.env[0].value=20";
 pub const HANDOVER: &str = "rolloutHandover=true";

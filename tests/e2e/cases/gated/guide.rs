@@ -1,18 +1,18 @@
-//! The manifest at the top of the sidecar guide, applied as it is written.
+//! The gated manifest of the sidecar guide, applied as it is written.
 
 use super::app::App;
 use crate::caller::call;
+use crate::cases::operations::manual;
+use crate::clients::Clients;
 use crate::cluster::{Cluster, IMAGE, WEB, feed, must_succeed, script};
 use crate::endpoint_watch::EndpointWatch;
 use crate::pod;
 use crate::release::LONG;
 use test_support::wait::eventually;
 
-const GUIDE: &str = include_str!("../../../../docs/guides/sidecar.md");
-
 /// Returns the guide's manifest.
-pub fn documented() -> &'static str {
-    GUIDE.split("```").find_map(|block| block.strip_prefix("yaml\n")).expect("the guide has a manifest")
+pub fn documented() -> String {
+    manual::yaml("guides/sidecar.md", "Gating a Deployment on readiness")
 }
 
 pub fn manifest(cluster: &Cluster) {
@@ -23,7 +23,7 @@ pub fn manifest(cluster: &Cluster) {
     let app = App::new(cluster, "my-app", &[nodes]);
     app.release.install();
 
-    must_succeed("apply", feed(cluster.command("kubectl").args(["apply", "-n", "my-app", "-f", "-"]), documented()));
+    must_succeed("apply", feed(cluster.command("kubectl").args(["apply", "-n", "my-app", "-f", "-"]), &documented()));
     let endpoints = EndpointWatch::start(&app.release);
     let service = app.release.service();
     let pods = || cluster.list("/api/v1/namespaces/my-app/pods?labelSelector=app%3Dmy-app");
@@ -35,14 +35,19 @@ pub fn manifest(cluster: &Cluster) {
     };
 
     let first = successor_of("");
+    let clients = Clients::start(&service);
     app.kubectl("exec svc/my-app -c redleader -- /redleader resign");
     let second = successor_of(&first);
+    clients.wait_for(&second);
     app.kubectl("rollout restart deployment/my-app");
     let third = successor_of(&second);
     app.kubectl(&format!("label pod {third} app-"));
-    successor_of(&third);
+    clients.wait_for(&successor_of(&third));
+    let requests = clients.finish();
 
     assert!(app.release.pod(&first).is_none() && app.release.pod(&second).is_none(), "an old pod remains");
     assert_eq!(endpoints.most_ready(), 1, "the pods that were Ready together");
-    assert_eq!(app.finish().terms.len(), 4, "the install, the resign, the rollout and the removed label");
+    let report = app.finish();
+    requests.assert_only_leaders_answered("the guide's manifest", &report);
+    assert_eq!(report.terms.len(), 4, "the install, the resign, the rollout and the removed label");
 }

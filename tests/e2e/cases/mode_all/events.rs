@@ -121,7 +121,7 @@ pub fn example_chart(cluster: &Cluster) {
     let mut values = example_values()["app"].clone();
     values["replicaCount"] = replicas().into();
     values["image"] = image(WEB);
-    values["redleader"] = json!({"mode": "all", "image": image(IMAGE), "redis": redis});
+    values["redleader"] = json!({"mode": "all", "proxy": {"enabled": false}, "image": image(IMAGE), "redis": redis});
 
     let file = chart.write("test-values.json", &values.to_string());
     let directory = chart.path().to_str().expect("a UTF-8 path");

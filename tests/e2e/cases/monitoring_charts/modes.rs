@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::operator::{CHART, OperatorCrds, check_overview, start_prometheus};
 use crate::cases::gated::guide;
 use crate::cluster::{Cluster, must_succeed, package};
-use crate::release::{LONG, chart, render};
+use crate::release::{LONG, NO_PROXY, chart, render};
 use test_support::tutorial::Step;
 use test_support::wait::eventually;
 use test_support::{ReplicaOptions, Servers};
@@ -21,7 +21,7 @@ const RELEASES: [(&str, &str); 8] = [
     ("lease", "lease.enabled=true"),
     ("proxy", "proxy.enabled=true"),
     ("readiness", "mode=readiness"),
-    ("wrap", "wrap.enabled=true,app.command={app}"),
+    ("wrap", "wrap.enabled=true,app.command={app},admissionPolicy.enabled=true"),
 ];
 
 pub fn each_is_scraped_once(cluster: &Cluster) {
@@ -34,7 +34,7 @@ pub fn each_is_scraped_once(cluster: &Cluster) {
     cluster.kubectl(&["create", "serviceaccount", "app", "-n", NAMESPACE]);
     let has_own_monitor = ("injected", r"podLabels.redleader\.dev/workload=app");
     for (name, values) in RELEASES.into_iter().chain([has_own_monitor]) {
-        let values = format!("fullnameOverride={name},listen=:{port},app.image=app,app.port=8080,{values}");
+        let values = format!("fullnameOverride={name},listen=:{port},app.image=app,app.port=8080,{NO_PROXY},{values}");
         let manifest = render(cluster, &chart(), &[name, "--set", &values]).unwrap_or_else(|err| panic!("{err}"));
         create_pods(cluster, &manifest, host);
     }

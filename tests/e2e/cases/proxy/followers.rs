@@ -59,12 +59,6 @@ impl Followers {
     #[track_caller]
     pub fn wait_for(&self, pod: &str) {
         wait_for_answer(&self.requests, pod);
-        self.wait_for_event(pod);
-    }
-
-    /// Waits until the stream has a new event from this pod.
-    #[track_caller]
-    pub fn wait_for_event(&self, pod: &str) {
         wait_for_answer(&self.stream, pod);
     }
 

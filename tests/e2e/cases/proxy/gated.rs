@@ -3,16 +3,17 @@
 use serde_json::json;
 
 use super::followers::{self, Followers, follow_the_leaders};
-use super::handovers::{DELETE, Event, PROXY, ROLLOUT, upgrade};
+use super::handovers::{DELETE, Event, PROXY, PROXY_BEHIND_ROUTE, ROLLOUT, upgrade};
 use crate::case::in_parallel;
 use crate::cases::gated::app::App;
 use crate::cases::network::{ON_ENFORCING_NODE, assert_connectivity, start_pods};
+use crate::cases::tutorial::readme::create_service;
 use crate::cases::unreachable::shared::{GATED, LEASE};
-use crate::cluster::{Cluster, fails_with, must_succeed};
+use crate::clients::Clients;
+use crate::cluster::Cluster;
 use crate::pod;
-use crate::release::chart;
 use crate::traefik::Traefik;
-use test_support::{assert_safe, boot_ms, figure};
+use test_support::{Report, assert_safe, boot_ms, figure};
 
 /// The period of the README's probe, which is the default.
 const README_PROBE: &str = "app.readinessProbe.periodSeconds=10";
@@ -23,16 +24,26 @@ pub const RESIGN: Event = ("resign", |release, leader| {
 });
 pub const EVENTS: [Event; 3] = [RESIGN, DELETE, ROLLOUT];
 
-fn install<'a>(cluster: &'a Cluster, name: &str, values: &[&str]) -> App<'a> {
+fn prepare<'a>(cluster: &'a Cluster, name: &str, values: &[&str]) -> App<'a> {
     followers::build(cluster);
     let server = format!("replicas=2,app.image={}", followers::IMAGE);
-    let app = App::new(cluster, name, &[&[README_PROBE, &server], values].concat());
+    App::new(cluster, name, &[&[README_PROBE, &server], values].concat())
+}
+
+fn install<'a>(cluster: &'a Cluster, name: &str, values: &[&str]) -> App<'a> {
+    let app = prepare(cluster, name, values);
     app.release.install();
     app
 }
 
 /// Takes a release through each event, with clients of this address, and removes it.
 fn check(mut app: App<'_>, address: &str) {
+    let pods = run_events(&mut app, address);
+    finish(app, &pods);
+}
+
+/// Takes a release through each event, and returns the pods in the order in which they answered at this address.
+fn run_events(app: &mut App<'_>, address: &str) -> Vec<String> {
     let name = app.release.name.clone();
     let clients = Followers::start(app.release.cluster, address);
 
@@ -49,10 +60,16 @@ fn check(mut app: App<'_>, address: &str) {
         figure(&format!("{name} x {event}"), &format!("no response for {requests:.1?}, no event for {events:.1?}"));
     }
 
-    let pods = followers::finish([clients]);
+    followers::finish([clients])
+}
+
+/// Removes a release, asserts that these pods answered in the order of their leaderships, and returns those.
+fn finish(app: App<'_>, pods: &[String]) -> Report {
+    let name = app.release.name.clone();
     let report = app.finish();
-    assert_safe!(follow_the_leaders(&pods, &report), "{name}: {pods:?} answered in {:#?}", report.terms);
+    assert_safe!(follow_the_leaders(pods, &report), "{name}: {pods:?} answered in {:#?}", report.terms);
     assert!(pods.len() > EVENTS.len(), "{name}: {pods:?}");
+    report
 }
 
 fn check_service(app: App<'_>) {
@@ -60,8 +77,27 @@ fn check_service(app: App<'_>) {
     check(app, &service);
 }
 
+/// Also calls two Services of the user's own, which exist before the install.
 pub fn readme_install(cluster: &Cluster) {
-    check_service(install(cluster, "proxy-gated", &[GATED, PROXY]));
+    let mut app = prepare(cluster, "proxy-gated", &[GATED, PROXY, "proxy.port=8000"]);
+    let services = [("by-name", json!("app")), ("by-number", json!(8000))]
+        .map(|(name, target_port)| (name, create_service(&app.release, name, &json!({}), &target_port)));
+    app.release.install();
+    let clients = services.map(|(name, address)| (name, Clients::start(&address)));
+
+    let service = app.release.service();
+    let pods = run_events(&mut app, &service);
+    let leader = app.release.settle(2);
+    let requests = clients.map(|(name, clients)| {
+        clients.wait_for(&leader);
+        (name, clients.finish())
+    });
+
+    let report = finish(app, &pods);
+    for (name, requests) in requests {
+        figure(&format!("proxy-gated, the Service {name}"), &requests.to_string());
+        requests.assert_only_leaders_answered(name, &report);
+    }
 }
 
 pub fn without_rollout_handover(cluster: &Cluster) {
@@ -76,10 +112,7 @@ pub fn behind_an_ingress(cluster: &Cluster) {
     let mut app = install(cluster, "proxy-gated-ingress", &[GATED, route]);
     let traefik = Traefik::start(cluster, &app.release.name);
 
-    fails_with(&app.release.put("upgrade", &chart(), &["--set", PROXY]), &["ingress.backend=leader"]);
-    upgrade(&mut app.release, "proxy.enabled=true,ingress.backend=leader");
-    must_succeed("helm upgrade", app.release.upgrade(&["ingress.backend=replicas"], &[]));
-
+    upgrade(&mut app.release, PROXY_BEHIND_ROUTE);
     check(app, &traefik.address().replace("127.0.0.1", "localhost"));
 }
 
@@ -97,22 +130,19 @@ pub fn under_a_network_policy(cluster: &Cluster) {
     cluster.part("stop", "policies");
 }
 
-/// Shows the manual's warning, and that the check of the other cases can fail.
+/// Shows the fault of a bypass that Helm has not seen, and that the check of the other cases can fail.
 pub fn numeric_target_port(cluster: &Cluster) {
-    let mut app = install(cluster, "proxy-gated-numeric", &[GATED, PROXY]);
-    let spec = json!({"selector": {"app.kubernetes.io/component": "replica"}, "ports": [{"port": 8080}]});
-    let metadata = json!({"name": "own", "namespace": app.release.name});
-    cluster.apply(&json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}).to_string());
+    let app = install(cluster, "proxy-gated-numeric", &[GATED, PROXY]);
+    let own = create_service(&app.release, "own", &json!({}), &json!(8080));
 
     let former = app.release.settle(2);
-    let bypassing = Followers::start(cluster, &app.release.service_named("own"));
+    let bypassing = Followers::start(cluster, &own);
     bypassing.wait_for(&former);
 
-    DELETE.1(&mut app.release, &former);
-    let successor = app.release.next_leader(&[&former]);
+    let successor = app.release.hand_over(&former);
     let proxied = Followers::start(cluster, &app.release.service());
     proxied.wait_for(&successor);
-    bypassing.wait_for_event(&former);
+    bypassing.wait_for(&former);
 
     let pods = followers::finish([bypassing, proxied]);
     assert!(!follow_the_leaders(&pods, &app.finish()), "{pods:?}");

@@ -23,6 +23,8 @@ pub const REDIS: Backend = ("redis", "nodes.count=3");
 pub const LEASE: Backend = ("lease", "lease.enabled=true");
 
 pub const PROXY: &str = "proxy.enabled=true";
+/// The values that turn the proxy on behind an Ingress or an HTTPRoute.
+pub const PROXY_BEHIND_ROUTE: &str = "proxy.enabled=true,proxy.forwardedFor=keep";
 pub const PORT: &str = "app.port=8080";
 
 /// An event's name, and a function that causes it for this leader. The function returns the new number of replicas.

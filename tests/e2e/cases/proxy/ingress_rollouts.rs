@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::handovers::{DELETE, PORT, PROXY, ROLLOUT, upgrade};
+use super::handovers::{DELETE, PORT, PROXY, PROXY_BEHIND_ROUTE, ROLLOUT, upgrade};
 use super::servers::{Server, post, steady};
 use super::switch::delete_leader_last;
-use crate::cluster::{Cluster, fails_with, must_succeed};
+use crate::cluster::{Cluster, must_succeed};
 use crate::container_logs::{ContainerLog, ContainerLogs};
 use crate::pooled_client::Client;
-use crate::release::{LONG, ONE_NODE, Release, chart};
+use crate::release::{LONG, ONE_NODE, Release};
 use crate::traefik::{HOST_NAME, Traefik};
 use crate::witness::Witness;
 use test_support::assert_safe;
@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Runs the Helm guide's install behind a Traefik without any settings.
 pub fn with_default_settings(cluster: &Cluster) {
     let route = format!("ingress.enabled=true,ingress.hosts[0].host={HOST_NAME}");
-    let mut release = Server::Go.release(cluster, "ingress-defaults", &[PORT, PROXY, ONE_NODE, &route]);
+    let mut release = Server::Go.release(cluster, "ingress-defaults", &[PORT, PROXY_BEHIND_ROUTE, ONE_NODE, &route]);
     let traefik = Traefik::start(cluster, &release.name);
     let ingress = Client::new(&traefik.address(), TIMEOUT);
     release.install();
@@ -51,19 +51,22 @@ pub fn on_and_off(cluster: &Cluster) {
     steady(&release, 3);
     let ingress = Client::new(&traefik.address(), TIMEOUT);
     eventually("Traefik has the route", LONG, || ingress.get("/").ok());
-    fails_with(&release.put("upgrade", &chart(), &["--set", PROXY]), &["ingress.backend=leader"]);
 
     let of_leader = Client::new(&release.service(), TIMEOUT).at_fixed_rate(RATE, post);
     let of_replicas = call_replicas_service(&release);
     delete_leader_last(&release);
     step(&mut release, &ingress, "turning the proxy on", |release| {
-        upgrade(release, "proxy.enabled=true,ingress.backend=leader");
+        upgrade(release, PROXY);
     });
-    for backend in ["replicas", "leader"] {
-        let calls = step(&mut release, &ingress, &format!("moving the Ingress to {backend}"), |release| {
+    assert_eq!(backend_of_ingress(&release), "ingress-switch", "the other Service had none of the running pods");
+
+    // The next upgrade moves the Ingress by itself.
+    for (backend, service) in [("", "ingress-switch-replicas"), ("leader", "ingress-switch")] {
+        let calls = step(&mut release, &ingress, &format!("moving the Ingress to {service}"), |release| {
             move_ingress(release, backend)
         });
-        assert_eq!(calls.failed(), 0, "{backend}: {calls}");
+        assert_eq!(backend_of_ingress(&release), service);
+        assert_eq!(calls.failed(), 0, "{service}: {calls}");
     }
     step(&mut release, &ingress, "turning the proxy off", |release| {
         upgrade(release, "proxy.enabled=false");
@@ -89,6 +92,11 @@ pub fn on_and_off(cluster: &Cluster) {
 fn move_ingress(release: &mut Release<'_>, backend: &str) {
     must_succeed("helm upgrade", release.upgrade(&[&format!("ingress.backend={backend}")], &[]));
     let_time_pass("Traefik applies a change within 2 s", Duration::from_secs(3));
+}
+
+fn backend_of_ingress(release: &Release<'_>) -> String {
+    let field = "-o=jsonpath={.spec.rules[0].http.paths[0].backend.service.name}";
+    release.cluster.kubectl(&["get", "ingress", "-n", &release.name, &release.name, field])
 }
 
 /// Calls the Service over all replicas whenever it exists.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use super::second_node::{Placed, Stall, install, move_leader};
-use super::shared::{GATE, GATED, LEASE, POLICY, SHORT_GAP, wait_for_answer};
+use super::shared::{GATE, GATED, LEASE, NO_POLICY, SHORT_GAP, wait_for_answer};
 use crate::caller::call_from_unused_port;
 use crate::case::{in_parallel, sample};
 use crate::cases::events::{LOST, wait_for_node};
@@ -87,9 +87,9 @@ pub fn in_stalls(cluster: &Cluster) {
         ("readme", &[GATED]),
         ("gate", &[GATE]),
         ("lease", &[GATED, "rolloutHandover=false", LEASE]),
-        ("policy", &[GATED, POLICY]),
+        ("open", &[GATED, NO_POLICY]),
     ];
-    let setups = sample("former-stalls in mode gate, on a Lease and with the policy", setups, |it| it.0 == "readme");
+    let setups = sample("former-stalls in mode gate, on a Lease and without the policy", setups, |it| it.0 == "readme");
     let mut all = install_all(cluster, "stall", &setups);
 
     let seconds = scale().pick(10, 30);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::second_node::{Placed, Stall, install};
-use super::shared::{DENIAL, GATE, GATED, LABEL, Leader, POLICY, add_policy, remove_policy, wait_for_answer};
+use super::shared::{DENIAL, GATE, GATED, LABEL, Leader, NO_POLICY, add_policy, remove_policy, wait_for_answer};
 use crate::case::in_parallel;
 use crate::cases::events::wait_for_node;
 use crate::cases::gated::app::App;
@@ -48,7 +48,8 @@ pub fn spared(cluster: &Cluster) {
     ];
     let shared = install(cluster, "spared-shared", 2, &[GATED, "nodeSelector.kubernetes\\.io/hostname=node2"]);
     let unready = install(cluster, "spared-unready", 2, &[GATED]);
-    let denied = install(cluster, "spared-denied", 2, &[GATED]);
+    // The chart's own policy would deny the trial patch too, with another message.
+    let denied = install(cluster, "spared-denied", 2, &[GATED, NO_POLICY]);
     deny_patch(&denied);
 
     let standby = unready.app.release.pods().into_iter().find(|pod| pod::name(pod) != unready.leader.name).unwrap();
@@ -137,7 +138,7 @@ pub fn quick_handovers(cluster: &Cluster) {
 
 pub fn last_release(cluster: &Cluster) {
     let last = Released::newest();
-    for (suffix, policy) in [("open", "admissionPolicy.enabled=false"), ("policy", POLICY)] {
+    for (suffix, policy) in [("open", NO_POLICY), ("policy", "admissionPolicy.enabled=true")] {
         in_parallel([("label", LABEL), ("readiness", GATED), ("gate", GATE)], |(name, mode)| {
             let values = [mode, CONDITION, policy, "replicas=2", &tag(&last.image())];
             let mut app = App::new(cluster, &format!("former-{name}-{suffix}"), &values);

@@ -15,9 +15,9 @@ use test_support::wait::{eventually, stays_true};
 
 pub const LABEL: &str = "mode=label";
 pub const READINESS: &str = "mode=readiness,publish.label=true";
-/// The README's gated install.
+/// The values in the README's `gated.yaml`.
 pub const GATED: &str = "mode=readiness,publish.label=true,publish.condition=true,rolloutHandover=true";
-pub const POLICY: &str = "admissionPolicy.enabled=true";
+pub const NO_POLICY: &str = "admissionPolicy.enabled=false";
 pub const GATE: &str = "mode=gate";
 pub const LEASE: &str = "lease.enabled=true";
 pub const MODES: [(&str, &str); 3] = [("label", LABEL), ("readiness", READINESS), ("gate", GATE)];
