@@ -5,15 +5,18 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod admission_policy;
+mod choices;
 mod compatibility;
 mod defaults;
 mod examples;
 mod generated;
 mod handover;
 mod hooks;
+mod injector;
 mod mode_all;
 mod mode_switches;
 mod monitoring;
+mod other_objects;
 mod probes;
 mod proxy;
 mod published;
