@@ -42,8 +42,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the cluster and imports the images, except with REUSE=1. This thread, and all that it starts, moves to the
-    /// cluster's network namespace.
+    /// Starts the cluster and imports the images, except with REUSE=1. This thread, and all that it starts, moves to
+    /// the cluster's network namespace.
     pub fn up() -> Self {
         let root = PathBuf::from(setting("CLUSTER_DIR").unwrap_or_else(|| "/tmp/redleader-e2e".into()));
         if setting("REUSE").is_none() {

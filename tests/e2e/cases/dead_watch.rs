@@ -1,4 +1,4 @@
-//! The default and gated installs, with connections to the API server that die without a reset.
+//! Mode `label` and gated pods, with connections to the API server that die without a reset.
 
 use std::collections::BTreeMap;
 use std::net::TcpStream;

@@ -1,4 +1,4 @@
-//! Counts the connections that hang when the leader's pod is deleted, in the default and gated installs.
+//! Counts the connections that hang when the leader's pod is deleted, in mode `label` and gated pods without the proxy.
 //!
 //! Load slows the removal of a pod, which hides the fault, so each case runs alone. CI tests only the order of the
 //! release and the exit, with `test_support::exit_delay`.

@@ -19,7 +19,7 @@ pub const CASES: &[Case] = &[
     Case::new(
         "redis-quorum-lost",
         quorum_lost,
-        "the default install serves with two Redis nodes, has an empty Service with one, and heals by itself",
+        "mode label serves with two Redis nodes, has an empty Service with one, and heals by itself",
     ),
     Case::new(
         "redis-rollout",

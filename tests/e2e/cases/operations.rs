@@ -1,4 +1,4 @@
-//! Ordinary events in the life of the README's install, and the manual's commands for them.
+//! Ordinary events in the life of a release, and the manual's commands for them.
 
 pub mod manual;
 mod mistakes;

@@ -1,4 +1,4 @@
-//! The outage after the app of a new leader is killed, in the default and gated installs and on a Lease.
+//! The outage after the app of a new leader is killed, in three installs without the proxy.
 
 use std::time::Duration;
 
