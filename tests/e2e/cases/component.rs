@@ -1,29 +1,41 @@
 //! The deploy directory, which adds the sidecar to apps that use neither the chart nor the injector.
 
-use std::path::{Path, PathBuf};
+pub mod access;
+pub mod kustomization;
+mod rendering;
+
+use std::path::Path;
 use std::thread;
 
 use serde_json::{Value, json};
 
+use self::kustomization::{
+    LIMITS, NODES, blocks, build, copy_deploy, delete_policy, documented, edit_file, policy, replaced,
+};
 use crate::bench::Bench;
 use crate::case::{Case, sample};
-use crate::cluster::{Cluster, IMAGE, feed, must_succeed, package};
+use crate::cluster::{Cluster, IMAGE, feed, is_oldest_kubernetes, must_succeed, package};
 use crate::foreign::{APP, VALUES, created, helm, uninstall};
-use crate::pod::{name, role};
+use crate::pod::{name, ready, role};
 use crate::release::{LONG, Release, dry_run, render};
 use crate::released::root_of;
 use crate::witness::Witness;
 use crate::workload::Workload;
 use test_support::Released;
-use test_support::figures::setting;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new("component-files", files, "the values files of deploy give valid pods"),
+    Case::new("component-all", plain_election, "with the component `all`, every pod is Ready and one leads"),
+    Case::new(
+        "component-access",
+        access::check,
+        "the components and the sidecar guide grant only the named account, which cannot change an unrelated pod",
+    ),
     Case::new(
         "component-app",
         deployment_in_both_modes,
-        "with either Kustomize component, a Deployment has one leader through handover, crash, rollout and deletion",
+        "with `label` and `readiness`, a Deployment has one leader through handover, crash, rollout and deletion",
     ),
     Case::new(
         "component-running",
@@ -33,8 +45,8 @@ pub const CASES: &[Case] = &[
     .soak_only(),
     Case::new(
         "component-rendering",
-        rendering,
-        "the component patches only an annotated Argo Rollout, and honours disableNameSuffixHash",
+        rendering::check,
+        "`label` needs a named account; the components patch only annotated Rollouts, and honour disableNameSuffixHash",
     ),
     Case::new(
         "component-neighbours",
@@ -79,69 +91,28 @@ fn values_are_pods(cluster: &Cluster) {
     }
 }
 
-/// The Redis nodes in the examples of deploy/README.md.
-const NODES: &str = "redis://redis-a:6379,redis://redis-b:6379,redis://redis-c:6379";
-
-/// Renders the kustomization from deploy/README.md with these manifests and a release's Redis nodes.
+/// Builds the README's kustomization for a mode, with these manifests and a release's Redis nodes.
 pub fn kustomized(release: &Release<'_>, mode: &str, manifests: &[Value]) -> String {
-    // The kubectl of the oldest Kubernetes cannot render the component `named`: see deploy/README.md.
-    let is_oldest = setting("KUBERNETES").is_some_and(|version| version == "oldest");
-    let edit = |text| if is_oldest { replaced(text, &[(", redleader/deploy/named", "")]) } else { text };
-    kustomized_from(package(), release, mode, manifests, edit)
+    let mut example = documented(mode);
+    // Kubernetes 1.29 has no admission policies, and its kubectl cannot build `named`: see deploy/README.md.
+    if is_oldest_kubernetes() {
+        example = replaced(example, &[(", redleader/deploy/named", "")]).replace(LIMITS, "");
+    }
+    kustomized_from(package(), release, manifests, &example)
 }
 
-/// Like [`kustomized`], but uses the README and component of another source tree, and edits the kustomization.
-fn kustomized_from(
-    source: &Path,
-    release: &Release<'_>,
-    mode: &str,
-    manifests: &[Value],
-    edit: impl Fn(String) -> String,
-) -> String {
-    let readme = std::fs::read_to_string(source.join("deploy/README.md")).expect("a README");
-    let mut examples = readme.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
-    let (example, account) = (examples.next().expect("a kustomization"), examples.next().expect("a patch"));
-    let has_account = mode == "label" && manifests.iter().any(|object| object["kind"] == "ServiceAccount");
-    let example = if has_account { format!("{example}{account}") } else { example.to_owned() };
-    let example = replaced(example, &[(NODES, &release.node_urls()), ("deploy/label", &format!("deploy/{mode}"))]);
-    std::fs::write(work_dir(release).join("password"), release.password()).expect("the directory is writable");
-    kustomized_with(source, release, manifests, &edit(example))
-}
-
-/// Runs `kubectl kustomize` on a README example, in a release's namespace.
-pub fn kustomized_with(source: &Path, release: &Release<'_>, manifests: &[Value], example: &str) -> String {
-    let (cluster, target) = (release.cluster, work_dir(release));
-    let copy = target.join("redleader");
-    must_succeed("cp", cluster.command("cp").arg("-r").arg(source.join("deploy")).arg(copy).output().expect("cp"));
-    let (image, tag) = IMAGE.split_once(':').expect("the image has a tag");
-    let version = if source == package() { env!("CARGO_PKG_VERSION") } else { Released::newest().version };
-    let tags = [version, tag].map(|tag| format!("newTag: {tag}"));
-    let ours = [("registry.example/redleader", image), (&tags[0], &tags[1]), ("shop", &release.name)];
-    std::fs::write(target.join("kustomization.yaml"), replaced(example.to_owned(), &ours))
-        .expect("the directory is writable");
-    let list = json!({"apiVersion": "v1", "kind": "List", "items": manifests});
-    std::fs::write(target.join("app.yaml"), list.to_string()).expect("the directory is writable");
-    cluster.kubectl(&["kustomize", &target.to_string_lossy()])
-}
-
-fn work_dir(release: &Release<'_>) -> PathBuf {
-    let target = release.cluster.root().join(format!("kustomize-{}", release.name));
-    std::fs::create_dir_all(target.join("redleader")).expect("the directory is writable");
-    target
-}
-
-fn replaced(text: String, pairs: &[(&str, &str)]) -> String {
-    pairs.iter().fold(text, |text, (old, new)| {
-        assert!(text.contains(old), "{old}: {text}");
-        text.replace(old, new)
-    })
+/// Builds a kustomization with the components of a source tree and a release's Redis nodes.
+fn kustomized_from(source: &Path, release: &Release<'_>, manifests: &[Value], example: &str) -> String {
+    let example = replaced(example.to_owned(), &[(NODES, &release.node_urls())]);
+    must_succeed("kustomize", build(source, release, &release.password(), manifests, &example))
 }
 
 /// Returns a pod template for the test app that complies with the namespace's Pod Security level.
-pub fn template() -> Value {
+pub fn template(account: &str) -> Value {
     json!({
         "metadata": {"labels": {"app": "my-app"}},
         "spec": {
+            "serviceAccountName": account,
             "securityContext": {"runAsNonRoot": true, "runAsUser": 1000, "seccompProfile": {"type": "RuntimeDefault"}},
             "containers": [{
                 "name": "app", "image": "localhost/web:1", "imagePullPolicy": "Never", "ports": [{"containerPort": 8080}],
@@ -160,16 +131,44 @@ pub fn service() -> Value {
     })
 }
 
+/// Returns the test app's ServiceAccount.
+pub fn account() -> Value {
+    json!({
+        "apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "my-app"},
+        "automountServiceAccountToken": false,
+    })
+}
+
 /// Returns the ServiceAccount, Deployment and Service of an app.
 pub fn manifests(name: &str, replicas: u8) -> Vec<Value> {
-    let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "my-app"}});
-    let mut template = template();
-    template["spec"]["serviceAccountName"] = "my-app".into();
+    let template = template("my-app");
     let deployment = json!({
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "my-app"},
         "spec": {"replicas": replicas, "selector": {"matchLabels": {"app": "my-app"}}, "template": template},
     });
-    serde_json::from_str(&json!([account, deployment, service()]).to_string().replace("my-app", name)).expect("JSON")
+    serde_json::from_str(&json!([account(), deployment, service()]).to_string().replace("my-app", name)).expect("JSON")
+}
+
+fn plain_election(cluster: &Cluster) {
+    let bench = Bench::new(cluster, "component-all", &[]);
+    let release = &bench.release;
+    let witness = Witness::start(cluster, &release.name, "redleader");
+    cluster.apply(&kustomized(release, "all", &manifests("my-app", 2)));
+
+    assert_plain_election(&Workload { release, selector: "app%3Dmy-app" }, 2);
+    witness.finish().assert_clean("the component all, by the logs");
+    bench.remove();
+}
+
+/// Asserts that a workload's pods elect a leader and hand over, while all of them are Ready and have no role label.
+pub fn assert_plain_election(app: &Workload<'_>, pods: usize) {
+    let first = app.settle(pods);
+    wait_until("every pod is Ready", LONG, || ready(&app.pods()).len() == pods);
+
+    app.hand_over(&first);
+    let pods = app.pods();
+    assert_eq!(ready(&pods).len(), pods.len(), "the former leader is still Ready");
+    assert!(pods.iter().all(|pod| role(pod).is_none()), "{pods:?}");
 }
 
 fn deployment_in_both_modes(cluster: &Cluster) {
@@ -201,6 +200,9 @@ pub fn test_workload(cluster: &Cluster, name: &str, mode: &str, kind: &str, mani
     cluster.kubectl(&["delete", "-n", name, &owner]);
     app.gone();
     witness.finish().assert_clean(&format!("{kind} with the component {mode}, by the logs"));
+    if !is_oldest_kubernetes() {
+        delete_policy(release);
+    }
     bench.remove();
 }
 
@@ -211,33 +213,42 @@ fn running_release(cluster: &Cluster) {
     let (chart, mut values) = (created(cluster, namespace), VALUES.map(str::to_owned).to_vec());
     must_succeed("install", helm(cluster, "install", APP, &chart, namespace, &values));
 
-    let target = cluster.root().join("running");
-    let files = target.join("deploy/label");
-    std::fs::create_dir_all(&files).expect("the directory is writable");
-    for file in ["defaults.yaml", "access.yaml", "pod.yaml"] {
-        let text = std::fs::read_to_string(package().join("deploy/label").join(file)).expect("a manifest");
-        let text = text.replace("name: default, namespace: default", &format!("name: {APP}, namespace: {namespace}"));
+    let target = copy_deploy(package(), release, &release.password());
+    let root = target.join("redleader");
+    std::fs::rename(target.join("password"), root.join("password")).expect("the directory is writable");
+    for mode in ["all", "label"] {
         let image = concat!("redleader:", env!("CARGO_PKG_VERSION"));
-        std::fs::write(files.join(file), text.replace(image, IMAGE)).expect("the directory is writable");
+        edit_file(&root.join(format!("deploy/{mode}/pod.yaml")), &[(image, IMAGE)]);
     }
-    std::fs::write(target.join("password"), release.password()).expect("the directory is writable");
-    let readme = std::fs::read_to_string(package().join("deploy/README.md")).expect("a README");
-    let section = readme.split("## Patching a running workload").nth(1).expect("a section");
-    let example = |kind: &str| section.split(&format!("```{kind}\n")).nth(1).and_then(|rest| rest.split("```").next());
+    let access = root.join("deploy/label/access.yaml");
+    let text = std::fs::read_to_string(&access).expect("a manifest");
+    let (without_last_line, _) = text.trim_end().rsplit_once('\n').expect("several lines");
+    std::fs::write(&access, without_last_line.replace("name: \"\"", "name: my-app")).expect("the file is writable");
+
+    let section = "Patching a running workload";
+    let [settings, all, label] = &blocks(package(), section, "sh")[..] else { panic!("expected three blocks") };
+    let (function, settings) = settings.split_once('\n').expect("the first line defines a function");
+    let run = |commands: &str| {
+        let commands = commands.replace("kubectl ", &format!("\"$KUBECTL\" -n {namespace} "));
+        let mut shell = cluster.command("sh");
+        shell.args(["-ec", &format!("{function}\n{}", commands.replace(NODES, &release.node_urls()))]);
+        shell.env("KUBECTL", cluster.root().join("kubernetes/kubectl"));
+        must_succeed("the commands", shell.current_dir(&root).output().expect("a shell"));
+        cluster.kubectl(&["rollout", "status", "-n", namespace, &format!("deployment/{APP}"), "--timeout=120s"]);
+    };
     let mut witness = Witness::start(cluster, namespace, "redleader");
-    let commands = example("sh").expect("commands").replace("kubectl ", &format!("\"$KUBECTL\" -n {namespace} "));
-    let kubectl = cluster.root().join("kubernetes/kubectl");
-    let mut shell = cluster.command("sh");
-    shell.args(["-ec", &commands.replace(NODES, &release.node_urls())]).env("KUBECTL", kubectl);
-    must_succeed("the commands", shell.current_dir(&target).output().expect("a shell"));
-    cluster.kubectl(&["rollout", "status", "-n", namespace, &format!("deployment/{APP}"), "--timeout=120s"]);
+    let app = Workload { release, selector: "app.kubernetes.io%2Finstance%3Dmy-app" };
+    run(&format!("{settings}{all}"));
+    assert_plain_election(&app, 3);
+
+    run(label);
+    access::assert_restricted(release, APP, &policy(release));
     let names = cluster.kubectl(&["get", "configmaps,secrets,roles,rolebindings", "-n", namespace, "-o", "name"]);
     assert!(!names.contains("/redleader"), "a name would collide with another app's: {names}");
     let service = target.join("service.yaml");
-    std::fs::write(&service, example("yaml").expect("a Service")).expect("the directory is writable");
+    std::fs::write(&service, &blocks(package(), section, "yaml")[0]).expect("the directory is writable");
     cluster.kubectl(&["apply", "-n", namespace, "-f", &service.to_string_lossy()]);
 
-    let app = Workload { release, selector: "app.kubernetes.io%2Finstance%3Dmy-app" };
     app.run_lifecycle(&release.service_named("my-app-leader"), &mut witness, || {
         values.push("image.tag=2".into());
         must_succeed("upgrade", helm(cluster, "upgrade", APP, &chart, namespace, &values));
@@ -245,86 +256,15 @@ fn running_release(cluster: &Cluster) {
     uninstall(cluster, APP, namespace);
     app.gone();
     witness.finish().assert_clean("a release with the sidecar by server-side apply, by the logs");
+    delete_policy(release);
     bench.remove();
 }
 
 /// Parses a manifest's objects, including kinds that the cluster does not have.
-fn objects(cluster: &Cluster, manifest: &str) -> Vec<Value> {
+pub fn objects(cluster: &Cluster, manifest: &str) -> Vec<Value> {
     let mut command = cluster.command("kubectl");
     let report = must_succeed("label", feed(command.args(["label", "--local", "-ojson", "-f-", "read=yes"]), manifest));
     serde_json::Deserializer::from_str(&report).into_iter().map(|object| object.expect("JSON")).collect()
-}
-
-fn rendering(cluster: &Cluster) {
-    let release = Release::new(cluster, "component-rendering", &[]);
-    rollouts(&release);
-    hash_suffixes(&release);
-    nothing_is_overwritten(&release);
-    cluster.kubectl(&["delete", "namespace", &release.name, "--wait=false"]);
-}
-
-/// Renders the README's first example, which needs no Redis nodes to be running.
-fn rendered(release: &Release<'_>, manifests: &[Value], edit: impl Fn(&str) -> String) -> Vec<Value> {
-    let readme = std::fs::read_to_string(package().join("deploy/README.md")).expect("a README");
-    let mut examples = readme.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
-    let (example, account) = (examples.next().expect("a kustomization"), examples.next().expect("a patch"));
-    std::fs::write(work_dir(release).join("password"), "secret").expect("the directory is writable");
-    objects(release.cluster, &kustomized_with(package(), release, manifests, &edit(&format!("{example}{account}"))))
-}
-
-/// `disableNameSuffixHash` applies to the app's ConfigMap and Secret, and with `named` or `lease` to all objects.
-fn hash_suffixes(release: &Release<'_>) {
-    let names = |components: &str, is_disabled: bool| {
-        let all = rendered(release, &manifests("my-app", 1), |text| {
-            let text = text.replace(", redleader/deploy/named", components);
-            let text = text.replace("literals:\n", "literals:\n      - REDLEADER_LEASE=my-app\n");
-            format!("{text}generatorOptions: {{disableNameSuffixHash: {is_disabled}}}")
-        });
-        let is_ours = |it: &&Value| ["ConfigMap", "Secret", "RoleBinding"].iter().any(|kind| it["kind"] == *kind);
-        all.iter().filter(is_ours).map(name).collect::<Vec<_>>()
-    };
-    let plain = ["my-app-redleader", "my-app-redleader", "my-app-redleader-defaults", "my-app-redleader"];
-    for component in [", redleader/deploy/named", ", redleader/deploy/lease"] {
-        assert_eq!(names(component, true), plain);
-        let hashed = names(component, false);
-        assert!(hashed.len() == 4 && hashed.iter().all(|name| !plain.contains(&name.as_str())), "{hashed:?}");
-    }
-    assert_eq!(names("", true).iter().filter(|name| *name == "redleader").count(), 2, "ConfigMap and Secret");
-}
-
-/// Checks that kustomizations without `named` do not overwrite each other's objects.
-fn nothing_is_overwritten(release: &Release<'_>) {
-    let all = [("one", "label"), ("two", "label"), ("three", "readiness")].map(|(app, mode)| {
-        rendered(release, &manifests(app, 1), |text| {
-            // Mode readiness has no RoleBinding to patch.
-            let text = if mode == "label" { text } else { text.split("patches:").next().expect("a first part") };
-            text.replace("my-app", app).replace("label, redleader/deploy/named", mode)
-        })
-    });
-    for one in all.iter().flatten() {
-        let same = all.iter().flatten().filter(|other| other["kind"] == one["kind"] && name(other) == name(one));
-        same.for_each(|other| assert_eq!(one, other));
-    }
-}
-
-/// Checks that an annotated Argo Rollout is patched like a Deployment, unless it has a `workloadRef`. Other Rollouts
-/// must stay unchanged.
-fn rollouts(release: &Release<'_>) {
-    let mut all = manifests("my-app", 1);
-    all[1]["spec"]["template"]["spec"]["volumes"] = json!([{"name": "own", "emptyDir": {}}]);
-    let (plain, referring) = (all[1]["spec"].clone(), json!({"workloadRef": {"kind": "Deployment", "name": "my-app"}}));
-    for (name, spec) in [("own", &plain), ("referring", &referring), ("other", &plain)] {
-        let mut metadata = json!({"name": name});
-        if name != "other" {
-            metadata["annotations"] = json!({"redleader.dev/sidecar-in": "template"});
-        }
-        all.push(json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", "metadata": metadata, "spec": spec}));
-    }
-    let all = rendered(release, &all, str::to_owned);
-    let spec = |kind: &str, of: &str| &all.iter().find(|it| it["kind"] == kind && name(it) == of).expect(of)["spec"];
-    assert_eq!(spec("Rollout", "own"), spec("Deployment", "my-app"));
-    assert_eq!(spec("Rollout", "referring"), &referring);
-    assert_eq!(spec("Rollout", "other"), &plain);
 }
 
 /// Waits until an app's only pod has been replaced, leads its own lock and has the leader label. Returns that pod.
@@ -342,27 +282,27 @@ fn leads_alone(app: &Workload<'_>, before: &Value) -> Value {
 }
 
 fn neighbours(cluster: &Cluster) {
-    let (last, namespace) = (root_of(Released::newest()), "component-two");
-    let limits = package().join("deploy/label/limits.yaml");
-    cluster.kubectl(&["apply", "-f", &limits.to_string_lossy()]);
+    let last = root_of(Released::newest());
+    let namespace = "component-two";
     let bench = Bench::new(cluster, namespace, &[]);
     let release = &bench.release;
     let witness = Witness::start(cluster, namespace, "redleader");
-    let render = |source: &Path, app: &str, more: &str| {
-        kustomized_from(source, release, "label", &manifests(app, 1), |text| text.replace("my-app", app) + more)
+    let render = |source: &Path, app: &str, example: &str| {
+        kustomized_from(source, release, &manifests(app, 1), &example.replace("my-app", app))
     };
     let [one, two] = ["app%3Done", "app%3Dtwo"].map(|selector| Workload { release, selector });
-    let old = render(&last, "one", "").replace(IMAGE, &Released::newest().image());
+    let old_example = blocks(&last, "Kustomize", "yaml").concat();
+    let old = render(&last, "one", &old_example).replace(IMAGE, &Released::newest().image());
     cluster.apply(&old);
     let first = leads_alone(&one, &Value::Null);
 
     // The witness checks a single lock, so the other app's sidecar gets a different name.
-    let readme = std::fs::read_to_string(package().join("deploy/README.md")).expect("a README");
-    let adapted =
-        readme.split("```yaml\npatches:\n").nth(2).and_then(|rest| rest.split("```").next()).expect("a patch");
+    let adapted = replaced(blocks(package(), "Notes for every sidecar", "yaml").remove(0), &[("patches:\n", "")]);
     let renamed = "      - {op: replace, path: /spec/template/spec/initContainers/0/name, value: neighbour}";
-    let neighbour = render(package(), "two", &format!("{adapted}{renamed}"));
-    cluster.apply(&render(package(), "one", ""));
+    let without_policy = replaced(documented("label"), &[(LIMITS, "")]);
+    let neighbour = render(package(), "two", &format!("{without_policy}{adapted}{renamed}"));
+    // The last release's kustomization works with the new component, and gets the policy as the changelog says.
+    cluster.apply(&render(package(), "one", &replaced(old_example, &[("app.yaml", &format!("app.yaml{LIMITS}"))])));
     cluster.apply(&neighbour);
     let (second, other) = (leads_alone(&one, &first), leads_alone(&two, &Value::Null));
     let sidecar = &other["spec"]["initContainers"][0];
@@ -381,6 +321,6 @@ fn neighbours(cluster: &Cluster) {
     cluster.kubectl(&["delete", "-n", namespace, "deployment/one"]);
     one.gone();
     witness.finish().assert_clean("an app alongside another, by the logs");
+    delete_policy(release);
     bench.remove();
-    cluster.kubectl(&["delete", "-f", &limits.to_string_lossy()]);
 }

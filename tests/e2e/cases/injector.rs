@@ -8,9 +8,10 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-use self::installed::{INJECTOR, chart, clean, documented, injects, install, put};
+use self::installed::{ACCOUNT, INJECTOR, chart, clean, create_account, documented, injects, install, put};
 use crate::bench::{Bench, remove};
 use crate::case::{Case, Stage, reduced_in_ci};
+use crate::cases::component::access::{assert_restricted, has_permissions};
 use crate::cases::{component, policies};
 use crate::cluster::{Cluster, cache, fails_with, feed, must_succeed};
 use crate::foreign::{APP, VALUES, created, helm, uninstall};
@@ -26,7 +27,7 @@ pub const CASES: &[Case] = &[
     Case::new(
         "injector-app",
         unmodified_chart,
-        "labels alone give a `helm create` chart one leader through handover, crash, rollout and uninstall",
+        "a `helm create` chart elects in mode all, and in mode label through handover, crash, rollout and uninstall",
     ),
     Case::new(
         "injector-limits",
@@ -43,17 +44,32 @@ fn unmodified_chart(cluster: &Cluster) {
     let (nodes, password) = (release.node_addresses(), release.password());
     let user = documented("ACL SETUSER").replace("shop", &release.name).replace("PASSWORD", &password);
     nodes.iter().for_each(|node| send_command(node, &password, &user));
-    install(release, &chart(), &["--set=redis.username=redleader-$(POD_NAMESPACE)"]);
+    create_account(cluster, "default");
+    create_account(cluster, &release.name);
+    let settings = "--set=mode=all,redis.username=redleader-$(POD_NAMESPACE)";
+    install(release, &chart(), &[settings, "--set=serviceAccounts=null"]);
     injects(release, |it| pods::variable(it, "REDLEADER_REDIS_USERNAME").starts_with("redleader-"));
-    let (chart, mut values) = (created(cluster, &release.name), VALUES.map(str::to_owned).to_vec());
+
+    let app_chart = created(cluster, &release.name);
+    let mut values = VALUES.map(str::to_owned).to_vec();
     values.push("podLabels.redleader\\.dev/inject=my-app".into());
     let mut witness = Witness::start(cluster, &release.name, "redleader");
-    must_succeed("install", helm(cluster, "install", APP, &chart, &release.name, &values));
-    cluster.kubectl(&["label", "service", "-n", &release.name, APP, "redleader.dev/route=leader"]);
+    must_succeed("install", helm(cluster, "install", APP, &app_chart, &release.name, &values));
     let web = Workload { release, selector: "redleader.dev%2Finject%3Dmy-app" };
+    component::assert_plain_election(&web, 3);
+    assert!(!has_permissions(release, APP), "mode all grants nothing");
+
+    // These are the README's steps for routing to the leader.
+    let accounts = format!("--set=serviceAccounts.{}={{{APP}}}", release.name);
+    must_succeed("upgrade", put(release, ["upgrade", INJECTOR], &chart(), &[settings, &accounts]));
+    assert_restricted(release, APP, "redleader-roles");
+    values.push("podAnnotations.redleader\\.dev/mode=label".into());
+    must_succeed("upgrade", helm(cluster, "upgrade", APP, &app_chart, &release.name, &values));
+    cluster.kubectl(&["rollout", "status", "-n", &release.name, "deployment/my-app", "--timeout=120s"]);
+    cluster.kubectl(&["label", "service", "-n", &release.name, APP, "redleader.dev/route=leader"]);
     web.run_lifecycle(&release.service_named(APP), &mut witness, || {
         values.push("image.tag=2".into());
-        must_succeed("upgrade", helm(cluster, "upgrade", APP, &chart, &release.name, &values));
+        must_succeed("upgrade", helm(cluster, "upgrade", APP, &app_chart, &release.name, &values));
     });
     uninstall(cluster, APP, &release.name);
     web.gone();
@@ -77,9 +93,9 @@ fn on_leases(release: &Release<'_>) {
     let labelled = |lock| pods::pod(Some(lock), &json!({}));
     pods::rejected(cluster, namespace, &labelled("my-app"), "needs get, watch and update on the Lease my-app");
     pods::rejected(cluster, namespace, &labelled("My_App"), "names a Lease");
-    let role = Account::role().replace("ServiceAccount, name: my-app", "ServiceAccount, name: default");
+    let role = Account::role().replace("ServiceAccount, name: my-app", &format!("ServiceAccount, name: {ACCOUNT}"));
     must_succeed("apply", feed(cluster.command("kubectl").args(["create", "-n", namespace, "-f-"]), &role));
-    let mut pod = component::template();
+    let mut pod = component::template(ACCOUNT);
     pod["metadata"] = json!({"name": "on-lease", "labels": {"redleader.dev/inject": "my-app"}});
     eventually("the Role takes effect", LONG, || pods::admitted(cluster, namespace, &labelled("my-app")).ok());
     let response = cluster.request("POST", &format!("/api/v1/namespaces/{namespace}/pods"), &pod.to_string());
@@ -93,14 +109,16 @@ fn limits(cluster: &Cluster) {
     let bench = Bench::new(cluster, "limits", &["nodes.count=3"]);
     cluster.namespace(GUARDED);
     let release = &bench.release;
+    create_account(cluster, "default");
+    create_account(cluster, &release.name);
     let witness = Witness::start(cluster, &release.name, "redleader");
     release.wait_until_nodes_listen(3);
     changes::foreign_policy(cluster);
     changes::assert_patches_denied(release, "failed and good install", || {
-        changes::failed_installs(release);
-        install(release, &chart(), &["--set=namespaces=null"]);
-        let namespaces = format!("--set=namespaces={{limits,{GUARDED}}},global.imagePullSecrets={{registry}}");
-        must_succeed("upgrade", put(release, ["upgrade", INJECTOR], &chart(), &[&namespaces]));
+        changes::failed_install(release);
+        install(release, &chart(), &["--set=serviceAccounts=null"]);
+        let values = format!("--set=serviceAccounts.{GUARDED}={{{GUARDED}}},global.imagePullSecrets={{registry}}");
+        must_succeed("upgrade", put(release, ["upgrade", INJECTOR], &chart(), &[&values]));
         pods::labelled_by_a_policy(cluster, &release.name);
     });
     thread::scope(|scope| {
@@ -132,7 +150,8 @@ fn gitops_compatibility(release: &Release<'_>) {
     let cluster = release.cluster;
     let kind = cache().join("monitoring/podmonitors.yaml");
     cluster.kubectl(&["apply", "--server-side", "-f", &kind.to_string_lossy()]);
-    let values = "--set=redis.addresses={a},namespaces={limits},monitoring.podMonitor.enabled=true,openshift=true";
+    let values = "--set=mode=label,redis.addresses={a},serviceAccounts.limits={injected},\
+                  monitoring.podMonitor.enabled=true,openshift=true";
     let manifest =
         render(cluster, &chart(), &["-n", "limits", "--kube-version=1.30.0", values]).expect("the chart renders");
     assert!(!manifest.contains("runAsUser"), "{manifest}");
@@ -157,14 +176,14 @@ fn gitops_compatibility(release: &Release<'_>) {
 /// Checks that invalid values are rejected with the value's name and the remedy.
 fn values(cluster: &Cluster, namespace: &str) {
     let chart = chart();
-    let nodes = "redis.addresses={a,b,c}";
+    let nodes = "mode=label,redis.addresses={a,b,c}";
     for (words, expected) in [
         (&["--set", "mode=label"][..], "redis.addresses is missing"),
         (
             &["--set", nodes, "--kube-version", "1.35.0", "--api-versions", "apps/v1/Deployment"],
             "needs Kubernetes 1.36, and this is v1.35.0: use the Kustomize",
         ),
-        (&["--set", nodes, "--set", "mode=gate"], "mode must be one of label, readiness"),
+        (&["--set", nodes, "--set", "mode=gate"], "mode must be one of all, label, readiness"),
         (
             &["--set", nodes, "--set", "settings.REDLEADER_LOCK=x"],
             "leave it out, since each pod's label names its lock",
@@ -189,7 +208,8 @@ const GUARDED: &str = "limits-guarded";
 /// Tries every kind of pod patch with a service account that got its patch permission from the injector.
 fn check_patch_policy(cluster: &Cluster) {
     let policy = "redleader-roles";
-    let release = policies::elect_under_policy(cluster, GUARDED, &["mode=label", "ttl=4s"], policy);
+    let values = ["mode=label", "ttl=4s", "admissionPolicy.enabled=false"];
+    let release = policies::elect_under_policy(cluster, GUARDED, &values, policy);
     policies::assert_other_patches_denied(&release, policy, &format!("redleader-roles.{GUARDED}"));
     remove(&release);
 }

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::bench::Bench;
 use crate::case::Case;
-use crate::cases::component::{kustomized, service, template, test_workload};
+use crate::cases::component::kustomization::delete_policy;
+use crate::cases::component::{account, kustomized, service, template, test_workload};
 use crate::cluster::{Cluster, NODE};
 use crate::pod::{condition, name};
 use crate::release::{LONG, Release};
@@ -40,7 +41,7 @@ fn stateful_set(cluster: &Cluster) {
             .to_string(),
         );
     }
-    let mut template = template();
+    let mut template = template("my-app");
     template["spec"]["containers"][0]["volumeMounts"] = json!([{"name": "data", "mountPath": "/data"}]);
     let set = json!({
         "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "my-app"},
@@ -60,7 +61,7 @@ fn stateful_set(cluster: &Cluster) {
         "apiVersion": "v1", "kind": "Service", "metadata": {"name": "my-app-pods"},
         "spec": {"clusterIP": "None", "selector": {"app": "my-app"}},
     });
-    test_workload(cluster, namespace, "label", "statefulset", &[set, governing, service()], 3);
+    test_workload(cluster, namespace, "label", "statefulset", &[account(), set, governing, service()], 3);
     cluster.kubectl(&[
         "delete",
         "persistentvolume",
@@ -74,9 +75,9 @@ fn stateful_set(cluster: &Cluster) {
 fn daemon_set(cluster: &Cluster) {
     let set = json!({
         "apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "my-app"},
-        "spec": {"selector": {"matchLabels": {"app": "my-app"}}, "template": template()},
+        "spec": {"selector": {"matchLabels": {"app": "my-app"}}, "template": template("my-app")},
     });
-    test_workload(cluster, "kinds-daemon", "label", "daemonset", &[set, service()], 2);
+    test_workload(cluster, "kinds-daemon", "label", "daemonset", &[account(), set, service()], 2);
 }
 
 /// A script that waits until its replica leads, works for three seconds and exits.
@@ -87,7 +88,7 @@ fn jobs(cluster: &Cluster) {
     let bench = Bench::new(cluster, "kinds-jobs", &[]);
     let release = &bench.release;
     let witness = Witness::start(cluster, &release.name, "redleader");
-    let mut template = template();
+    let mut template = template("my-app");
     template["spec"]["restartPolicy"] = "Never".into();
     let app = &mut template["spec"]["containers"][0];
     app["image"] = NODE.into();
@@ -96,7 +97,7 @@ fn jobs(cluster: &Cluster) {
         "apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "my-app"},
         "spec": {"schedule": "0 3 * * *", "jobTemplate": {"spec": {"template": template}}},
     });
-    cluster.apply(&kustomized(release, "label", &[nightly]));
+    cluster.apply(&kustomized(release, "label", &[account(), nightly]));
     for job in ["one", "two"] {
         cluster.kubectl(&["create", "job", "-n", &release.name, job, "--from=cronjob/my-app"]);
     }
@@ -116,6 +117,7 @@ fn jobs(cluster: &Cluster) {
     assert_eq!(order, ["works", "works", "ends", "works", "ends"], "the Jobs must work in turn: {all:?}");
     assert!(all[1].1 == all[2].1 && all[3].1 == all[4].1, "{all:?}");
     witness.finish().assert_clean("jobs by the logs");
+    delete_policy(release);
     bench.remove();
 }
 

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::installed::{INJECTOR, addresses, chart, clean, injects, install, put};
+use super::installed::{ACCOUNT, INJECTOR, addresses, chart, clean, injects, install, put};
 use super::pods::{admitted, pod, rejected, variable};
+use crate::cases::component::access::has_permissions;
 use crate::cases::component::template;
-use crate::cluster::{Cluster, must_succeed};
+use crate::cluster::{Cluster, fails_with, must_succeed};
 use crate::foreign::uninstall;
 use crate::pod::{name, role};
-use crate::release::{self, LONG, Release};
+use crate::release::{LONG, Release};
 use crate::released::tag;
 use crate::workload::Workload;
 use test_support::Released;
@@ -35,9 +36,9 @@ fn during(work: impl FnOnce() + Send, sample: impl Fn()) -> usize {
     })
 }
 
-/// Asserts that no service account in the namespace can relabel a Redis pod during `work`.
+/// Asserts that the pods' service account cannot relabel a Redis pod during `work`.
 pub fn assert_patches_denied(release: &Release<'_>, what: &str, work: impl FnOnce() + Send) {
-    let who = format!("Impersonate-User: system:serviceaccount:{}:default", release.name);
+    let who = format!("Impersonate-User: system:serviceaccount:{}:{ACCOUNT}", release.name);
     let path = format!("{}?dryRun=All", release.pod_path(&format!("{}-nodes-0", release.name)));
     let samples = during(work, || {
         let report = release.cluster.patch_as(&who, &path, &json!({"metadata": {"labels": {"example": "x"}}}));
@@ -64,27 +65,23 @@ fn upgrade(release: &Release<'_>, nodes: u8, flags: &[&str]) {
     figure(&format!("injector upgrade to {nodes} nodes"), &format!("{samples} new pods, each with a sidecar"));
 }
 
-/// Installs each chart that has both Roles and policies, as a user who may only create Roles.
-pub fn failed_installs(release: &Release<'_>) {
+/// Installs the chart as a user who may only create Roles.
+pub fn failed_install(release: &Release<'_>) {
     let cluster = release.cluster;
     for words in [
-        "create clusterrole limits --verb=get --resource=*.admissionregistration.k8s.io",
+        "create clusterrole limits --verb=get,list --resource=*.admissionregistration.k8s.io",
         "create clusterrolebinding limits --clusterrole=limits --user=tenant",
         "create rolebinding tenant -n limits --clusterrole=cluster-admin --user=tenant",
     ] {
         cluster.kubectl(&words.split(' ').collect::<Vec<_>>());
     }
     let bindings = || cluster.list("/apis/rbac.authorization.k8s.io/v1/namespaces/limits/rolebindings").len();
-    let (before, tenant) = (bindings(), "--kube-as-user=tenant");
-    let mut helm = cluster.command("helm");
-    helm.args(["install", "app"]).arg(release::chart()).args(["-n", "limits", tenant, &addresses(release, 3)]);
-    let app = helm.arg("--set=admissionPolicy.enabled=true,replicas=0").output().expect("helm runs");
-    for (name, output) in [("app", app), (INJECTOR, put(release, ["install", INJECTOR], &chart(), &[tenant]))] {
-        let report = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && report.contains("is forbidden"), "{report}");
-        assert_eq!(bindings(), before, "a failed install left a RoleBinding");
-        uninstall(cluster, name, &release.name);
-    }
+    let before = bindings();
+
+    let output = put(release, ["install", INJECTOR], &chart(), &["--kube-as-user=tenant"]);
+    fails_with(&output, &["is forbidden"]);
+    assert_eq!(bindings(), before, "a failed install left a RoleBinding");
+    uninstall(cluster, INJECTOR, &release.name);
 }
 
 /// Creates an unrelated policy that takes its parameters from a ConfigMap.
@@ -114,7 +111,7 @@ pub fn start_workload(release: &Release<'_>) {
         "metadata": {"name": "seven", "namespace": release.name, "labels": {"app": "seven"}},
         "spec": {
             "replicas": 2, "selector": {"matchLabels": {"app": "seven"}},
-            "template": {"metadata": {"labels": {"app": "seven", "redleader.dev/inject": "007"}}, "spec": template()["spec"]},
+            "template": {"metadata": {"labels": {"app": "seven", "redleader.dev/inject": "007"}}, "spec": template(ACCOUNT)["spec"]},
         },
     });
     release.cluster.apply(&deployment.to_string());
@@ -185,7 +182,7 @@ pub fn from_the_last_release(workload: &Workload<'_>) {
     };
     // The API server has stopped watching ConfigMaps, so in this namespace the old release would get a stale one.
     let place = ["-n", "limits-last"];
-    let flags = [&place[..], &["--create-namespace", "--set"]].concat();
+    let flags = [&place[..], &["--create-namespace", "--set=namespaces={limits}", "--set"]].concat();
     install(
         release,
         &source.join("charts").join(INJECTOR),
@@ -193,7 +190,16 @@ pub fn from_the_last_release(workload: &Workload<'_>) {
     );
     replace_leader(workload);
     assert_patches_denied(release, "from the last release and back", || {
+        // The old RoleBinding would remain, whether or not its namespace is still listed.
+        for (namespaces, fault) in [("{limits}", "but serviceAccounts does not"), ("null", "every service account")] {
+            let values = format!("--set=serviceAccounts=null,namespaces={namespaces}");
+            let output = put(release, ["upgrade", INJECTOR], &chart(), &[place[0], place[1], &values]);
+            fails_with(&output, &[fault, "serviceAccounts.limits={my-app}"]);
+        }
+        assert!(has_permissions(release, "default"), "the rejected upgrades changed nothing");
+
         upgrade(release, 3, &place);
+        wait_until("other accounts lose their permissions", LONG, || !has_permissions(release, "default"));
         replace_leader(workload);
         must_succeed(
             "rollback",

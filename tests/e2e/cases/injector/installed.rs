@@ -14,6 +14,15 @@ use test_support::wait::eventually;
 /// The name of the chart, the release and the policy.
 pub const INJECTOR: &str = "redleader-injector";
 
+/// The service account of the test pods, which [`put`] grants the permissions of mode `label`.
+pub const ACCOUNT: &str = "injected";
+
+/// Creates [`ACCOUNT`] in a namespace.
+pub fn create_account(cluster: &Cluster, namespace: &str) {
+    let metadata = json!({"name": ACCOUNT, "namespace": namespace});
+    cluster.apply(&json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}).to_string());
+}
+
 /// Returns the path of this checkout's chart.
 pub fn chart() -> PathBuf {
     package().join("charts").join(INJECTOR)
@@ -38,14 +47,18 @@ pub fn put(nodes: &Release<'_>, what: [&str; 2], chart: &Path, flags: &[&str]) -
     let mut helm = nodes.cluster.command("helm");
     helm.args(what).arg(chart).args(["--disable-openapi-validation", "-n", namespace, &addresses(nodes, 3)]);
     helm.arg(format!("--set=image.repository={image},{},image.pullPolicy=Never,ttl=6s", tag(IMAGE)));
-    helm.arg(format!("--set=redis.existingSecret={namespace}-nodes,namespaces={{{namespace}}}"));
+    helm.arg(format!("--set=redis.existingSecret={namespace}-nodes,mode=label"));
+    if chart == self::chart() {
+        helm.arg(format!("--set=serviceAccounts.{namespace}={{{ACCOUNT}}}"));
+    }
     helm.args(flags).output().expect("helm runs")
 }
 
 /// Installs the injector and waits until its policies are enforced.
 pub fn install(nodes: &Release<'_>, chart: &Path, flags: &[&str]) {
     must_succeed("install", put(nodes, ["install", INJECTOR], chart, flags));
-    rejected(nodes.cluster, "default", &pod(Some("x"), &json!({})), "add default to the value namespaces");
+    let labelled = pod(Some("x"), &json!({"redleader.dev/mode": "label"}));
+    rejected(nodes.cluster, "default", &labelled, "may not patch pods");
 }
 
 /// Waits until a new pod's init containers satisfy the predicate.

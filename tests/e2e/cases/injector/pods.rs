@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::installed::{ACCOUNT, create_account};
 use crate::cases::component::template;
 use crate::cluster::Cluster;
 use crate::release::{LONG, Release};
@@ -13,7 +14,7 @@ pub fn pod(lock: Option<&str>, annotations: &Value) -> Value {
     json!({
         "apiVersion": "v1", "kind": "Pod",
         "metadata": {"name": "one", "labels": labels, "annotations": annotations},
-        "spec": template()["spec"],
+        "spec": template(ACCOUNT)["spec"],
     })
 }
 
@@ -53,6 +54,9 @@ pub fn sidecars(release: &Release<'_>) {
         ("x", json!({"redleader.dev/REDLEADER_APP_GRACE": "2m"}), "REDLEADER_APP_GRACE", "2m"),
         ("x", json!({}), "REDLEADER_APP_DETECT", "on"),
         ("x", json!({"redleader.dev/mode": "readiness"}), "REDLEADER_APP_DETECT", "8080"),
+        ("x", json!({"redleader.dev/mode": "all"}), "REDLEADER_APP_DETECT", "8080"),
+        ("x", json!({"redleader.dev/mode": "all"}), "REDLEADER_HANDOVER_DELAY", "0s"),
+        ("true-north", json!({}), "REDLEADER_LOCK", "redleader:limits/true-north"),
         ("x", json!({"redleader.dev/REDLEADER_APP_DETECT": "off"}), "REDLEADER_APP_DETECT", "off"),
         ("x", json!({}), "REDLEADER_HANDOVER_DELAY", "1500ms"),
         ("x", json!({"redleader.dev/mode": "readiness"}), "REDLEADER_HANDOVER_DELAY", "3s"),
@@ -69,16 +73,19 @@ pub fn sidecars(release: &Release<'_>) {
     assert_eq!(moved[0]["ports"][0]["containerPort"], 9898, "{moved}");
     for (namespace, lock, annotations, expected) in [
         (own, "", json!({}), "it names the lock"),
+        (own, "true", json!({}), "use the name of the app"),
+        (own, "false", json!({}), "use the name of the app"),
+        (own, "Enabled", json!({"redleader.dev/mode": "all"}), "use the name of the app"),
         (
             own,
             "x",
             json!({"redleader.dev/mode": "gate"}),
-            "set the annotation redleader.dev/mode to label or readiness",
+            "set the annotation redleader.dev/mode to all, label or readiness",
         ),
         (own, "x", json!({"redleader.dev/REDLEADER_LISTEN": "off"}), "REDLEADER_LISTEN has no port"),
         (own, "x", json!({"redleader.dev/REDLEADER_LOCK": "a/$(POD_NAME)"}), "another lock in each pod"),
         (own, "x", json!({"redleader.dev/memory": "64 MB"}), "take quantities"),
-        ("default", "x", json!({}), "add default to the value namespaces"),
+        ("default", "x", json!({}), "add it to the value serviceAccounts.default"),
     ] {
         let report =
             admitted(release.cluster, namespace, &pod(Some(lock), &annotations)).expect_err("the pod is rejected");
@@ -91,12 +98,22 @@ pub fn sidecars(release: &Release<'_>) {
     assert_eq!(short_grace["spec"]["imagePullSecrets"], json!([{"name": "registry"}]));
     let unready = pod(Some("x"), &json!({"redleader.dev/mode": "readiness"}));
     assert!(admitted(release.cluster, "default", &unready).is_ok(), "mode readiness needs no RBAC");
+
+    let plain = pod(Some("x"), &json!({"redleader.dev/mode": "all"}));
+    let plain = admitted(release.cluster, "default", &plain).expect("mode all needs no RBAC");
+    assert!(plain[0]["readinessProbe"].is_null(), "{plain}");
+    assert!(!plain.to_string().contains("REDLEADER_KUBE_") && !plain.to_string().contains("redleader-token"));
+
+    let mut shared = pod(Some("x"), &json!({}));
+    shared["spec"]["serviceAccountName"] = "default".into();
+    rejected(release.cluster, own, &shared, "give the pod its own account");
 }
 
 /// Checks the injector's column of the table "What your pod has to allow".
 pub fn adaptations(cluster: &Cluster) {
     let namespace = "limits-adapted";
     cluster.kubectl(&["create", "namespace", namespace]);
+    create_account(cluster, namespace);
     let plain = pod(Some("x"), &json!({"redleader.dev/mode": "readiness"}));
     let accepted = |pod: &Value| eventually("the pod is admitted", LONG, || created(cluster, namespace, pod).ok());
     let sidecar = |pod: &Value| accepted(pod)["spec"]["initContainers"][0].clone();
@@ -158,7 +175,7 @@ spec: {{policyName: then-label}}"#
     late["metadata"]["labels"] = json!({"team": "late"});
     eventually("the pod gets a sidecar", LONG, || admitted(cluster, namespace, &late).ok().filter(Value::is_array));
     // Policies run in any order, and the error message depends on the order.
-    rejected(cluster, "default", &late, "the value namespaces");
+    rejected(cluster, "default", &late, "the chart redleader-injector");
     cluster.kubectl(&["delete", "mutatingadmissionpolicybinding,mutatingadmissionpolicy", "then-label"]);
 }
 

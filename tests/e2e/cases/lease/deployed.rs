@@ -1,16 +1,15 @@
 //! The chart and the component with a Lease.
 
-use serde_json::Value;
-
-use crate::cases::component::{kustomized_with, manifests};
-use crate::cluster::{Cluster, fails_with, must_succeed, package};
+use crate::cases::component::kustomization::{built, delete_policy, documented_on_lease};
+use crate::cases::component::{assert_plain_election, manifests, objects};
+use crate::cluster::{Cluster, fails_with, must_succeed};
 use crate::pod::{name, token};
 use crate::release::{LONG, ONE_NODE, Release, render};
 use crate::witness::Witness;
 use crate::workload::Workload;
-use test_support::assert_safe;
 use test_support::figures::figure;
 use test_support::wait::{eventually, wait_until};
+use test_support::{Account, assert_safe};
 
 pub fn chart(cluster: &Cluster) {
     values(cluster);
@@ -78,16 +77,29 @@ fn values(cluster: &Cluster) {
     }
 }
 
-/// Tests the Lease kustomization from deploy/README.md.
+/// Tests the Lease kustomizations from deploy/README.md.
 pub fn component(cluster: &Cluster) {
+    component_in_mode_all(cluster);
+    component_in_mode_label(cluster);
+}
+
+fn component_in_mode_all(cluster: &Cluster) {
+    let release = Release::new(cluster, "lease-component-all", &[]);
+    let witness = Witness::start(cluster, &release.name, "redleader");
+    let mut manifests = manifests("my-app", 2);
+    manifests[0]["automountServiceAccountToken"] = true.into();
+    manifests.extend(objects(cluster, Account::role()));
+    cluster.apply(&built(&release, &manifests, &documented_on_lease("all")));
+
+    assert_plain_election(&Workload { release: &release, selector: "app%3Dmy-app" }, 2);
+    witness.finish().assert_clean("the component all on a Lease, by the logs");
+    cluster.kubectl(&["delete", "namespace", &release.name, "--wait=false"]);
+}
+
+fn component_in_mode_label(cluster: &Cluster) {
     let release = Release::new(cluster, "lease-component", &[]);
     let mut witness = Witness::start(cluster, &release.name, "redleader");
-    let readme = std::fs::read_to_string(package().join("deploy/README.md")).expect("a README");
-    let example = readme.split("## Using the Lease backend").nth(1).and_then(|section| section.split("```").nth(1));
-    let example = example.expect("an example").trim_start_matches("yaml");
-    let mut manifests = manifests("my-app", 3).split_off(1);
-    manifests[0]["spec"]["template"]["spec"]["serviceAccountName"] = Value::Null;
-    let manifest = kustomized_with(package(), &release, &manifests, example);
+    let manifest = built(&release, &manifests("my-app", 3), &documented_on_lease("label"));
     assert!(!manifest.to_lowercase().contains("redis"), "{manifest}");
     cluster.apply(&manifest);
     let roles = cluster.list("/apis/rbac.authorization.k8s.io/v1/namespaces/lease-component/roles");
@@ -101,4 +113,5 @@ pub fn component(cluster: &Cluster) {
     cluster.kubectl(&["delete", "-n", &release.name, "deployment/my-app"]);
     app.gone();
     witness.finish().assert_clean("the component on a Lease, by the logs");
+    delete_policy(&release);
 }

@@ -1,0 +1,159 @@
+//! What the components build, and which kustomizations they reject.
+
+use serde_json::{Value, json};
+
+use super::kustomization::{LIMITS, build, built, documented, documented_on_lease, replaced};
+use super::{manifests, objects};
+use crate::cluster::{Cluster, fails_with, package};
+use crate::pod::name;
+use crate::release::Release;
+
+pub fn check(cluster: &Cluster) {
+    let release = Release::new(cluster, "component-rendering", &[]);
+    plain_election(&release);
+    accounts(&release);
+    name_prefix(&release);
+    for mode in ["all", "label"] {
+        rollouts(&release, mode);
+    }
+    hash_suffixes(&release);
+    nothing_is_overwritten(&release);
+    cluster.kubectl(&["delete", "namespace", &release.name, "--wait=false"]);
+}
+
+fn rendered(release: &Release<'_>, manifests: &[Value], example: &str) -> Vec<Value> {
+    objects(release.cluster, &built(release, manifests, example))
+}
+
+fn find<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
+    objects.iter().find(|object| object["kind"] == kind).expect(kind)
+}
+
+/// Returns an app with a Deployment and a CronJob.
+fn with_cron_job() -> Vec<Value> {
+    let mut all = manifests("my-app", 1);
+    let template = all[1]["spec"]["template"].clone();
+    all.push(json!({
+        "apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "my-app"},
+        "spec": {"schedule": "0 3 * * *", "jobTemplate": {"spec": {"template": template}}},
+    }));
+    all
+}
+
+/// The workloads of [`with_cron_job`]: the index, the kind, and a pointer to the pod spec.
+const POD_SPECS: [(usize, &str, &str); 2] =
+    [(1, "Deployment", "/spec/template/spec"), (3, "CronJob", "/spec/jobTemplate/spec/template/spec")];
+
+/// Checks that `all` needs no account, and adds neither routing nor a token.
+fn plain_election(release: &Release<'_>) {
+    let mut given = with_cron_job();
+    for (index, _, pod_spec) in POD_SPECS {
+        given[index].pointer_mut(pod_spec).unwrap().as_object_mut().unwrap().remove("serviceAccountName");
+    }
+    let all = rendered(release, &given, &documented("all"));
+
+    assert_eq!(find(&all, "Service")["spec"], given[2]["spec"]);
+    for (_, kind, pod_spec) in POD_SPECS {
+        let pod = find(&all, kind).pointer(pod_spec).unwrap();
+        let sidecar = &pod["initContainers"][0];
+        assert!(sidecar["name"] == "redleader" && sidecar["readinessProbe"].is_null(), "{sidecar}");
+        assert!(!pod.to_string().contains("serviceAccount"), "{pod}");
+    }
+}
+
+/// Checks that `label` binds only a named account, and never changes that of a workload.
+fn accounts(release: &Release<'_>) {
+    let example = documented("label");
+    let attempt = |manifests: &[Value], example: &str| build(package(), release, "", manifests, example);
+
+    let (without_patch, _) = example.split_once("patches:").expect("a patch");
+    fails_with(&attempt(&with_cron_job(), without_patch), &["Replace this subject with the service account"]);
+
+    for (index, _, pod_spec) in POD_SPECS {
+        for account in [None, Some(""), Some("default")] {
+            let mut given = with_cron_job();
+            let pod = given[index].pointer_mut(pod_spec).unwrap().as_object_mut().unwrap();
+            pod.remove("serviceAccountName");
+            pod.extend(account.map(|account| ("serviceAccountName".to_owned(), account.into())));
+            fails_with(&attempt(&given, &example), &["needs a serviceAccountName other than default"]);
+        }
+    }
+
+    // The patch may also name the namespace.
+    for subject in ["name: my-app}]", "name: my-app, namespace: shop}]"] {
+        let all = rendered(release, &with_cron_job(), &replaced(example.clone(), &[("name: my-app}]", subject)]));
+        let subjects = find(&all, "RoleBinding")["subjects"].as_array().unwrap();
+        assert_eq!(subjects.iter().map(|subject| &subject["name"]).collect::<Vec<_>>(), ["my-app"]);
+        for (_, kind, pod_spec) in POD_SPECS {
+            let workload = find(&all, kind);
+            assert_eq!(workload.pointer(pod_spec).unwrap()["serviceAccountName"], "my-app");
+            assert_eq!(workload["metadata"]["annotations"].as_object().unwrap().len(), 1, "{workload}");
+        }
+    }
+}
+
+/// Checks that the policy keeps its binding, and the Role its account, if all names change.
+fn name_prefix(release: &Release<'_>) {
+    let all = rendered(release, &manifests("my-app", 1), &format!("{}namePrefix: test-", documented("label")));
+
+    let policy = name(find(&all, "ValidatingAdmissionPolicy"));
+    assert_eq!(find(&all, "ValidatingAdmissionPolicyBinding")["spec"]["policyName"], policy);
+    assert_eq!(find(&all, "RoleBinding")["subjects"][0]["name"], "test-my-app");
+}
+
+/// `disableNameSuffixHash` applies to the app's ConfigMap and Secret, and with `named` or `lease` to all objects.
+fn hash_suffixes(release: &Release<'_>) {
+    let names = |example: &str, is_disabled: bool| {
+        let example = format!("{example}generatorOptions: {{disableNameSuffixHash: {is_disabled}}}");
+        let all = rendered(release, &manifests("my-app", 1), &example);
+        let is_ours = |it: &&Value| ["ConfigMap", "Secret", "RoleBinding"].iter().any(|kind| it["kind"] == *kind);
+        all.iter().filter(is_ours).map(name).collect::<Vec<_>>()
+    };
+
+    for (example, count) in [(documented("all"), 3), (documented("label"), 4), (documented_on_lease("label"), 3)] {
+        let is_plain = |name: &String| ["my-app-redleader", "my-app-redleader-defaults"].contains(&name.as_str());
+        let plain = names(&example, true);
+        assert!(plain.len() == count && plain.iter().all(is_plain), "{plain:?}");
+        let hashed = names(&example, false);
+        assert!(hashed.len() == count && !hashed.iter().any(is_plain), "{hashed:?}");
+    }
+
+    let unnamed = names(&documented("label").replace(", redleader/deploy/named", ""), true);
+    assert_eq!(unnamed.iter().filter(|name| *name == "redleader").count(), 2, "ConfigMap and Secret");
+}
+
+/// Checks that kustomizations without `named` do not overwrite each other's objects.
+fn nothing_is_overwritten(release: &Release<'_>) {
+    let all = [("one", "label"), ("two", "label"), ("three", "readiness"), ("four", "all")].map(|(app, mode)| {
+        let example = documented(mode).replace("my-app", app).replace(", redleader/deploy/named", "");
+        rendered(release, &manifests(app, 1), &example.replace(LIMITS, ""))
+    });
+
+    for one in all.iter().flatten() {
+        assert_ne!(one["kind"], "ValidatingAdmissionPolicy", "several apps could not share the component");
+        let same = all.iter().flatten().filter(|other| other["kind"] == one["kind"] && name(other) == name(one));
+        same.for_each(|other| assert_eq!(one, other));
+    }
+}
+
+/// Checks that an annotated Argo Rollout is patched like a Deployment, unless it has a `workloadRef`. Other Rollouts
+/// must stay unchanged.
+fn rollouts(release: &Release<'_>, mode: &str) {
+    let mut all = manifests("my-app", 1);
+    all[1]["spec"]["template"]["spec"]["volumes"] = json!([{"name": "own", "emptyDir": {}}]);
+    let plain = all[1]["spec"].clone();
+    let referring = json!({"workloadRef": {"kind": "Deployment", "name": "my-app"}});
+    for (name, spec) in [("own", &plain), ("referring", &referring), ("other", &plain)] {
+        let mut metadata = json!({"name": name});
+        if name != "other" {
+            metadata["annotations"] = json!({"redleader.dev/sidecar-in": "template"});
+        }
+        all.push(json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", "metadata": metadata, "spec": spec}));
+    }
+
+    let all = rendered(release, &all, &documented(mode));
+    let spec = |kind: &str, of: &str| &all.iter().find(|it| it["kind"] == kind && name(it) == of).expect(of)["spec"];
+    assert_eq!(spec("Rollout", "own"), spec("Deployment", "my-app"));
+    assert_eq!(spec("Rollout", "referring"), &referring);
+    assert_eq!(spec("Rollout", "other"), &plain);
+}
