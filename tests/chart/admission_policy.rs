@@ -95,6 +95,23 @@ fn a_release_has_the_policy_exactly_if_its_role_may_patch_pods() {
 
 #[test]
 #[ignore = "needs Helm"]
+fn a_release_with_only_redis_nodes_has_neither_role_nor_policy() {
+    const NO_APP: &str = "app.image=,app.port=null";
+
+    for (values, patches) in [
+        (&[NO_APP, "replicas=0"][..], false),
+        (&[NO_APP, "replicas=1"], true),
+        (&[NO_APP, "replicas=0,extraContainers[0].name=web,extraContainers[0].image=web"], true),
+        (&["replicas=0"], true),
+    ] {
+        let objects = objects(MAIN, values);
+        assert_eq!(may_patch_pods(&objects), patches, "{values:?}");
+        assert_eq!(has_policy(&objects), patches, "{values:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
 fn opting_out_leaves_the_role_and_nothing_cluster_scoped() {
     for chart in [MAIN, OWN] {
         let objects = objects(chart, &[DISABLED]);
