@@ -21,7 +21,7 @@ fn from_chart(original: &App, values: &str) -> App {
         "fullnameOverride": "wiki-ha", "image": {"repository": repository, "tag": tag}, "app": app,
         "stopTimeout": format!("{}s", pod["terminationGracePeriodSeconds"].as_u64().unwrap_or(30)),
         "wrap": {"enabled": true, "exitOnFailure": true, "onExit": "release", "stopTarget": "program"},
-        "proxy": {"drainTimeout": "5s"},
+        "proxy": {"drainTimeout": "5s"}, "admissionPolicy": {"enabled": false},
     });
     let arguments = ["template", "wiki", "charts/redleader", "--no-hooks", "-f", "-", "--set", values];
     App::parse(&tool("helm", &arguments, &common.to_string()))
@@ -44,6 +44,7 @@ fn cases() -> Vec<Case> {
         let cleared = App::new().with_container(json!({"readinessProbe": null, "livenessProbe": null}));
         cleared.with_container(json!({"startupProbe": probe, "readinessProbe": probe, "livenessProbe": probe}))
     };
+    let http = "--port=http:8080";
     let header = json!([{"name": "Cookie", "value": "a=$(TITLE)"}]);
     let https = json!({"httpGet": {"port": 8080, "scheme": "HTTPS", "httpHeaders": header}, "timeoutSeconds": 4});
     let exec = json!({"exec": {"command": ["test", "$(TITLE)", "$$(TITLE)", "$(OTHER)"]}, "failureThreshold": 9});
@@ -52,11 +53,11 @@ fn cases() -> Vec<Case> {
     let redis = "--env=REDLEADER_REDIS=redis://a --redis-secret=nodes";
     vec![
         case("HTTP probes", App::new(), "", on_a_lease),
-        case("no probes", with_probes(Value::Null), "", on_a_lease),
-        case("TCP probes", with_probes(json!({"tcpSocket": {"port": "app"}, "periodSeconds": 2})), "", on_a_lease),
-        case("HTTPS probes", with_probes(https), "", on_a_lease),
-        case("gRPC probes", with_probes(json!({"grpc": {"port": 8080}})), "", on_a_lease),
-        case("exec probes", with_probes(exec), "", on_a_lease),
+        case("no probes", with_probes(Value::Null), http, on_a_lease),
+        case("TCP probes", with_probes(json!({"tcpSocket": {"port": "app"}, "periodSeconds": 2})), http, on_a_lease),
+        case("HTTPS probes", with_probes(https), http, on_a_lease),
+        case("gRPC probes", with_probes(json!({"grpc": {"port": 8080}})), http, on_a_lease),
+        case("exec probes", with_probes(exec), http, on_a_lease),
         case("a probe's grace period", App::new().with_container(own_period), "", on_a_lease),
         case("a slow stop", App::new().with_pod(json!({"terminationGracePeriodSeconds": 300})), "", on_a_lease),
         case(
@@ -180,7 +181,7 @@ fn sorted(list: &Value, is_kept: impl Fn(&str) -> bool) -> Vec<String> {
 #[test]
 #[ignore = "needs Helm"]
 fn the_additions_are_those_of_the_chart() {
-    let chart = from_chart(&App::new(), "lease.enabled=true,proxy.enabled=true");
+    let chart = from_chart(&App::new(), "lease.enabled=true,proxy.enabled=true,proxy.forwardedFor=keep");
     let ours = App::new().with_pod(json!({"automountServiceAccountToken": false})).inject(&[]);
     for field in ["command", "args"] {
         assert_eq!(ours.container()[field], chart.container()[field], "{field}");
@@ -190,11 +191,8 @@ fn the_additions_are_those_of_the_chart() {
     let only_in_chart =
         [&defaults[..], &[("LOCK", "wiki-ha"), ("KUBE_LABEL", "on"), ("KUBE_DELETION_COST", "on")]].concat();
     only_in_chart.iter().for_each(|(name, value)| assert_eq!(chart.setting(name), value, "{name}"));
-    // The chart's Service can have any type, and its values have no setting for this header.
-    assert_eq!(ours.setting("PROXY_FORWARDED_FOR"), "keep");
     let is_shared = |name: &str| {
         name != "data"
-            && name != "REDLEADER_PROXY_FORWARDED_FOR"
             // The Service of an injected app selects all replicas, whose proxies forward to the leader.
             && name != "REDLEADER_KUBE_SERVICE_SELECTOR"
             && !name.starts_with("POD_SELECTOR_LABEL_")

@@ -9,7 +9,8 @@ const NAMES_PORT: &str = "names the app's port";
 
 #[test]
 fn each_port_whose_clients_have_the_address_of_the_pod_gets_a_warning() {
-    let mail = App::new().with_service_ports(json!({"1": {"port": 25}, "2": {"port": 587}})).inject(&[]);
+    let mail = App::new().with_service_ports(json!({"1": {"port": 25}, "2": {"port": 587}}));
+    let mail = mail.inject(&["--port=tcp:25,tcp:587"]);
     mail.warns(&["every client of ports 25, 587", OWN_ADDRESS]);
     for spec in [json!({"type": "LoadBalancer"}), json!({"type": "NodePort"}), json!({"externalIPs": ["192.0.2.1"]})] {
         let output = App::new().patch("Service", json!({"spec": spec})).inject(&[]);
@@ -20,12 +21,32 @@ fn each_port_whose_clients_have_the_address_of_the_pod_gets_a_warning() {
 }
 
 #[test]
+fn the_entries_name_the_ip_of_the_pod_only_with_app_address() {
+    let app = App::new().with_service_ports(json!({"1": {"port": 25}}));
+
+    let default = app.inject(&["--port=tcp:25"]);
+    assert_eq!(default.setting("PROXY"), "tcp:9080=25,http:9081=8080");
+    default.does_not_say("looks local");
+
+    let output = app.inject(&["--port=tcp:25", "--app-address=pod"]);
+    assert_eq!(output.setting("PROXY"), "tcp:9080=[$(POD_PEER_IP)]:25,http:9081=[$(POD_PEER_IP)]:8080");
+    output.warns(&["every client of port 8080 looks local"]);
+
+    // The kubelet expands only references to earlier variables.
+    let variables = output.container()["env"].as_array().unwrap();
+    let position = |name: &str| variables.iter().position(|variable| variable["name"] == name).unwrap();
+    assert!(position("POD_PEER_IP") < position("REDLEADER_PROXY"));
+
+    App::new().is_rejected(&["--app-address=10.0.0.7"], &["--app-address", "pod"]);
+}
+
+#[test]
 fn the_header_of_an_ingress_controller_is_kept_if_all_http_ports_are_internal() {
     let external =
         |port: u16| json!({"spec": {"type": "LoadBalancer", "selector": {"app": "wiki"}, "ports": [{"port": port}]}});
     for (app, flags, expected) in [
         (App::new(), &[][..], json!("keep")),
-        (App::new().add("v1", "Service", external(22)), &[], json!("keep")),
+        (App::new().add("v1", "Service", external(22)), &["--port=tcp:22"], json!("keep")),
         (App::new().add("v1", "Service", external(8080)), &[], Value::Null),
         (App::new(), &["--env=REDLEADER_PROXY_FORWARDED_FOR=append"], json!("append")),
         (App::new(), &["--port=tcp:8080"], Value::Null),

@@ -54,7 +54,7 @@ fn the_proxy_and_peer_ports_avoid_each_range_that_is_open_to_other_clients() {
 
     // The range admits one of two ports, and the peer port leads to both.
     let two_ports = with(json!({"ingress": [range(8000, 9999)]})).with_service_ports(json!({"1": {"port": 5432}}));
-    let output = two_ports.inject(&[]);
+    let output = two_ports.inject(&["--port", "tcp:5432"]);
     assert_eq!(output.setting("PROXY"), "tcp:10002=5432,http:9080=8080");
     assert_eq!(output.setting("PEER_ADDRESS"), "[$(POD_PEER_IP)]:10000");
     let low = with(json!({"ingress": [range(1000, 65_535)]})).with_service_ports(json!([{"port": 80}]));
@@ -77,7 +77,7 @@ fn a_port_of_another_container_is_proxied_and_its_probe_is_not() {
     let login = json!({"name": "login", "ports": [{"name": "login", "containerPort": 4180}], "readinessProbe": probe});
     let app = App::new().with_pod(json!({"containers": {"1": login}}));
     let app = app.with_service_ports(json!([{"port": 80, "targetPort": "login"}, {"port": 8080}]));
-    let output = app.inject(&["--container", "app", "--allow-on-standbys", "login"]);
+    let output = app.inject(&["--container", "app", "--allow-on-standbys", "login", "--port", "tcp:4180"]);
     assert_eq!(
         (reached_port(&output), output.setting("PROXY")),
         (&json!(9081), &json!("http:9080=8080,tcp:9081=4180"))
@@ -87,7 +87,7 @@ fn a_port_of_another_container_is_proxied_and_its_probe_is_not() {
 }
 
 #[test]
-fn a_port_is_http_only_without_a_sign_of_anything_else() {
+fn a_port_is_http_only_without_a_sign_of_anything_else_and_tcp_only_if_named() {
     let service_port = |app: App, patch| app.with_service_ports(json!({"0": patch}));
     let ingress = |annotations: Value| {
         let backend = json!({"service": {"name": "wiki", "port": {"number": 80}}});
@@ -103,7 +103,7 @@ fn a_port_is_http_only_without_a_sign_of_anything_else() {
         )
     };
     for (app, protocol, reason) in [
-        (without_probes(), "tcp", "by default"),
+        (without_probes(), "tcp", "unknown"),
         (App::new(), "http", "readinessProbe; if clients also use HTTP/2, add --port tcp:8080"),
         (balancer("aws-load-balancer-proxy-protocol", "*"), "tcp", "annotation"),
         (balancer("aws-load-balancer-target-group-attributes", "proxy_protocol_v2.enabled=true"), "tcp", "annotation"),
@@ -121,12 +121,20 @@ fn a_port_is_http_only_without_a_sign_of_anything_else() {
         (service_port(App::new(), json!({"appProtocol": "kubernetes.io/h2c"})), "tcp", "appProtocol"),
         (App::new().with_container(json!({"livenessProbe": {"httpGet": {"scheme": "HTTPS"}}})), "tcp", "liveness"),
     ] {
-        let output = app.inject(&[]);
-        assert_eq!(output.setting("PROXY"), &format!("{protocol}:9080=8080"), "{reason}");
-        let choice = output.summary.lines().find(|line| line.starts_with("port 8080")).unwrap();
-        assert!(choice.contains(reason), "{reason} in {choice}");
+        if protocol == "tcp" {
+            app.is_rejected(&[], &[reason, "--port http:8080", "--port tcp:8080", "its own pod as every client"]);
+        } else {
+            let output = app.inject(&[]);
+            assert_eq!(output.setting("PROXY"), "http:9080=8080", "{reason}");
+            let choice = output.summary.lines().find(|line| line.starts_with("port 8080")).unwrap();
+            assert!(choice.contains(reason), "{reason} in {choice}");
+        }
+
+        for named in ["http", "tcp"] {
+            let output = app.inject(&["--port", &format!("{named}:8080")]);
+            assert_eq!(output.setting("PROXY"), &format!("{named}:9080=8080"), "{reason}");
+        }
     }
-    assert_eq!(App::new().inject(&["--port", "tcp:8080"]).setting("PROXY"), "tcp:9080=8080");
 }
 
 #[test]

@@ -7,6 +7,9 @@ use serde_json::{Value, json};
 
 use crate::app::{App, named};
 
+/// The protocol of the recorded Deployment, whose manifests do not show one.
+const TCP: &str = "--port=tcp:8080";
+
 fn stored(name: &str) -> App {
     App::parse(&std::fs::read_to_string(format!("tests/fixtures/stored/inject-{name}.yaml")).unwrap())
 }
@@ -58,14 +61,14 @@ fn assert_continues(recorded: &App, current: &App) {
 
 #[test]
 fn a_deployment_keeps_its_names_selectors_and_lease() {
-    let current = stored("deployment").inject(&[]);
+    let current = stored("deployment").inject(&[TCP]);
     assert_continues(&stored("deployment-on-lease"), &current);
     assert_eq!(current.setting("LEASE"), "wiki");
 }
 
 #[test]
 fn a_deployment_keeps_its_names_selectors_and_lock_on_redis_nodes() {
-    let current = stored("deployment").inject(&["--env=REDLEADER_REDIS=redis://a,redis://b,redis://c"]);
+    let current = stored("deployment").inject(&[TCP, "--env=REDLEADER_REDIS=redis://a,redis://b,redis://c"]);
     assert_continues(&stored("deployment-on-redis"), &current);
     assert_eq!(current.setting("LOCK"), "redleader:$(REDLEADER_POD_NAMESPACE)/wiki");
 }

@@ -50,7 +50,7 @@ fn for_a_database_it_has_dangerous_warnings_first_and_at_most_15_entries() {
         .add("v1", "Service", json!({"spec": headless}))
         .add("networking.k8s.io/v1", "NetworkPolicy", json!({"spec": policy}))
         .add("policy/v1", "PodDisruptionBudget", json!({"spec": {"selector": selector, "maxUnavailable": 1}}))
-        .inject(&[]);
+        .inject(&["--port=tcp:5432"]);
 
     let lines: Vec<&str> = output.summary.lines().skip(1).collect();
     assert!(lines.len() <= 15, "{}", output.summary);

@@ -115,6 +115,15 @@ impl Host {
     }
 }
 
+/// Runs the cases at the same time, because each one waits for the quarantine of a new Redis node.
+fn in_parallel<T: Send>(cases: impl IntoIterator<Item = T>, test: impl Fn(T) + Sync) {
+    std::thread::scope(|scope| {
+        for case in cases {
+            scope.spawn(|| test(case));
+        }
+    });
+}
+
 /// Asserts that Apache gives this status for `/server-status`, on new and kept connections to both replicas.
 #[track_caller]
 fn assert_server_status(host: &Host, expected: u16) {
@@ -131,8 +140,8 @@ fn assert_server_status(host: &Host, expected: u16) {
 #[test]
 #[ignore = "needs root and Apache"]
 fn apache_rejects_remote_clients_unless_the_entry_names_the_ip_as_root() {
-    for family in [Family::Ipv4, Family::Ipv6] {
-        for names_ip in [false, true] {
+    for names_ip in [false, true] {
+        in_parallel([Family::Ipv4, Family::Ipv6], |family| {
             let host = Host::start(family);
             let apache = Apache::new();
             let _process = apache.start(&host.network);
@@ -141,14 +150,14 @@ fn apache_rejects_remote_clients_unless_the_entry_names_the_ip_as_root() {
             let app = if names_ip { host.address(APP_PORT) } else { APP_PORT.to_string() };
             let _replicas = leader_and_standby(|identity| host.options(identity, "http", &app).start());
             assert_server_status(&host, if names_ip { 200 } else { 403 });
-        }
+        });
     }
 }
 
 #[test]
 #[ignore = "needs root and Apache"]
 fn a_wrapped_apache_rejects_remote_clients_and_admits_its_check_as_root() {
-    for family in [Family::Ipv4, Family::Ipv6] {
+    in_parallel([Family::Ipv4, Family::Ipv6], |family| {
         let host = Host::start(family);
         let apache = Apache::new();
 
@@ -158,7 +167,7 @@ fn a_wrapped_apache_rejects_remote_clients_and_admits_its_check_as_root() {
             options.args(["--proxy-startup-check", "/server-status"]).child(apache.command()).start()
         });
         assert_server_status(&host, 403);
-    }
+    });
 }
 
 #[test]
@@ -176,7 +185,7 @@ fn the_destination_follows_from_the_family_the_protocol_and_the_listener_as_root
         (Family::Ipv6WithoutLinkLocal, "http", "::", OWN),
     ];
 
-    for (family, protocol, listener, expected) in cases {
+    in_parallel(cases, |(family, protocol, listener, expected)| {
         let host = Host::start(family);
         let own = host.ip.to_string();
         host.start_app(&listener.replace(OWN, &own));
@@ -188,13 +197,13 @@ fn the_destination_follows_from_the_family_the_protocol_and_the_listener_as_root
                 assert_eq!(destination, expected.replace(OWN, &own), "{family:?} {protocol} {listener} {route}");
             }
         }
-    }
+    });
 }
 
 #[test]
 #[ignore = "needs root"]
 fn a_port_for_localhost_stays_closed_as_root() {
-    for (family, localhost) in [(Family::Ipv4, "127.0.0.1"), (Family::Ipv6, "::1")] {
+    in_parallel([(Family::Ipv4, "127.0.0.1"), (Family::Ipv6, "::1")], |(family, localhost)| {
         let host = Host::start(family);
         let address = SocketAddr::new(localhost.parse().unwrap(), APP_PORT);
         let listener = host.network.listen(address);
@@ -205,7 +214,7 @@ fn a_port_for_localhost_stays_closed_as_root() {
         assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
         let warning = leader.wait_for_message("app not serving: stepping down", 1, SOON);
         assert!(warning.text("reason").contains(&format!("it listens only on {address}")), "{warning:?}");
-    }
+    });
 }
 
 #[test]
@@ -263,7 +272,7 @@ fn a_firewall_like_the_kubelets_stops_the_start_unless_the_entry_names_the_ip_wi
     host.filter("! -s 127.0.0.0/8 -j DROP");
 
     let blocked = host.options("a", "http", &APP_PORT.to_string()).start();
-    assert_eq!(blocked.wait_exit(SOON), 1);
+    assert_eq!(blocked.wait_exit(SOON), 70);
     let log: String = blocked.process().stderr().into_iter().map(|line| line.text).collect();
     assert!([ALTERNATE_IPV4, "firewall", "--proxy"].iter().all(|word| log.contains(word)), "{log}");
 
