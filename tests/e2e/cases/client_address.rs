@@ -1,5 +1,6 @@
 //! Debian's Apache behind the proxy of the chart and of `inject`. Only local clients may read its `/server-status`.
 
+use std::env::consts::ARCH;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Once;
@@ -159,6 +160,10 @@ fn import_image(cluster: &Cluster) {
             copy_with_libraries(Path::new(file), &root, &file[1..]);
         }
         copy(Path::new(Apache::STATUS_CONFIG), &root.join(&Apache::STATUS_CONFIG[1..]));
+
+        // glibc loads this library only when a thread exits, so `ldd` does not list it.
+        let unwinder = format!("lib/{ARCH}-linux-gnu/libgcc_s.so.1");
+        copy(&Path::new("/").join(&unwinder), &root.join(&unwinder));
 
         // This is writable also in a container with a read-only root file system.
         let config = Apache::config(Path::new("/dev/shm"));
