@@ -32,10 +32,11 @@ spec:
         app.kubernetes.io/component: replica
         app.kubernetes.io/instance: my-app
         app.kubernetes.io/name: redleader
+        redleader.dev/proxy: "true"
     spec:
       serviceAccountName: "my-app-redleader"
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 46
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -72,10 +73,10 @@ spec:
             readOnlyRootFilesystem: true
           resources:
             limits:
-              memory: 32Mi
+              memory: 512Mi
             requests:
-              cpu: 10m
-              memory: 16Mi
+              cpu: 100m
+              memory: 32Mi
           args: [run]
           env:
             - name: POD_NAME
@@ -118,6 +119,14 @@ spec:
               value: "on"
             - name: REDLEADER_KUBE_DELETION_COST
               value: "on"
+            - name: POD_PEER_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+            - name: REDLEADER_PEER_ADDRESS
+              value: "[$(POD_PEER_IP)]:9798"
+            - name: REDLEADER_PROXY
+              value: "http:9080=8080"
             - name: POD_PROBE_IP
               valueFrom:
                 fieldRef:
@@ -144,6 +153,7 @@ spec:
               value: "app.kubernetes.io/component=$(POD_SELECTOR_LABEL_0),app.kubernetes.io/instance=$(POD_SELECTOR_LABEL_1),app.kubernetes.io/name=$(POD_SELECTOR_LABEL_2)"
           ports:
             - {name: redleader, containerPort: 9797, protocol: TCP}
+            - {name: redleader-peer, containerPort: 9798, protocol: TCP}
           startupProbe:
             httpGet: {path: /livez, port: redleader}
             periodSeconds: 1
@@ -160,15 +170,15 @@ spec:
             periodSeconds: 1
             timeoutSeconds: 1
             failureThreshold: 1
-          # A terminating replica stops campaigning, but keeps a lock that it holds until its app has exited.
+          # A terminating replica hands over first, and forwards requests until the Service has removed the pod.
           lifecycle:
             preStop:
               exec:
-                command: [/redleader, drain]
+                command: [/redleader, drain, --handover]
           volumeMounts:
             - {name: redleader-redis, mountPath: /run/redleader/redis, readOnly: true}
             - {name: redleader-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
-          # A native sidecar: the app gets SIGTERM first, and the lock is extended until the app has exited.
+          # A native sidecar: the app gets SIGTERM first, and the proxy runs until the app has exited.
           restartPolicy: Always
       containers:
         - name: app
@@ -186,7 +196,8 @@ spec:
             - name: REDLEADER_URL
               value: "http://127.0.0.1:9797"
           ports:
-            - {name: app, containerPort: 8080, protocol: TCP}
+            - {name: app, containerPort: 9080, protocol: TCP}
+            - {name: app-direct, containerPort: 8080, protocol: TCP}
       volumes:
         - name: redleader-redis
           secret:

@@ -12,7 +12,7 @@ pub(crate) const MAIN: &str = "charts/redleader";
 pub(crate) const INJECTOR: &str = "charts/redleader-injector";
 pub(crate) const OWN: &str = "tests/fixtures/own-chart";
 
-const APP: &str = "app.image=web,app.port=8080";
+const APP: &str = "app.image=web,app.port=8080,proxy.enabled=false";
 const GUARANTEED: &str = "app.resources.limits.cpu=1,app.resources.limits.memory=1Gi";
 const DEFAULT_REQUESTS: &str = "resources.requests.cpu=10m,resources.requests.memory=16Mi";
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::compatibility::{MAIN, OWN, render};
 use crate::probes;
 
-const APP: &str = "app.image=web,app.port=8080";
+const APP: &str = "app.image=web,app.port=8080,proxy.enabled=false";
 
 /// Returns the notes of a wrapped app with these further values.
 pub(crate) fn notes(values: &Value) -> String {
@@ -48,7 +48,8 @@ fn the_image_tag_changes_nothing_but_the_image() {
     const REDIS: &str = "redis.addresses={a}";
     for feature in [
         "proxy.enabled=true,proxy.drainTimeout=1s",
-        "wrap.enabled=true,app.command={a},wrap.exitOnFailure=true,app.readinessProbe.tcpSocket.port=1",
+        "wrap.enabled=true,app.command={a},wrap.exitOnFailure=true,app.readinessProbe.tcpSocket.port=1,\
+         admissionPolicy.enabled=true",
         "mode=gate,rolloutHandover=true",
     ] {
         let with_tag = |tag: &str| render(MAIN, &[APP, REDIS, feature, &format!("image.tag={tag}")]).unwrap();

@@ -4,10 +4,11 @@ use std::fs;
 
 use crate::compatibility::{MAIN, render, render_with};
 use crate::generated::{README_VALUES, template};
+use crate::rejections::WRAP;
 use test_support::{TempDir, example_chart};
 
 const README: &str = "charts/redleader/README.md";
-const PROXY: &str = "app.image=web,app.port=8080,proxy.enabled=true";
+const PROXY: &str = "app.image=web,app.port=8080,proxy.enabled=true,proxy.forwardedFor=keep";
 const OUTSIDE_ISTIO: &str = r#"sidecar.istio.io/inject: "false""#;
 
 /// Renders the first YAML example of a page that contains `key`, together with further values.
@@ -41,7 +42,7 @@ fn the_timeouts_of_gateways_and_ingress_controllers_can_be_raised() {
 #[test]
 #[ignore = "needs Helm"]
 fn an_image_that_starts_as_root_gets_its_capabilities() {
-    let manifest = render_example(README, "SETUID", "app.image=web,app.command={/entrypoint},wrap.enabled=true");
+    let manifest = render_example(README, "SETUID", WRAP);
     assert_contains(&manifest, "add: - CHOWN - DAC_OVERRIDE - FOWNER - KILL - SETGID - SETUID drop: - ALL");
     assert_contains(&manifest, "runAsNonRoot: false");
 }
@@ -106,11 +107,8 @@ fn objects<'a>(manifest: &'a str, kind: &str) -> Vec<&'a str> {
 #[test]
 #[ignore = "needs Helm"]
 fn the_values_for_istio_give_every_pod_a_native_sidecar_and_admit_scrapes() {
-    const DEFAULT: &str = "app.image=web,app.port=8080";
-    const GATED: &str = "app.image=web,app.port=8080,mode=gate,publish.label=true,rolloutHandover=true";
-
-    for install in [DEFAULT, GATED, PROXY] {
-        let manifest = render_example(README, "nativeSidecar", install);
+    for install in ["mode=label", "mode=gate,publish.label=true,rolloutHandover=true", "proxy.enabled=false"] {
+        let manifest = render_example(README, "nativeSidecar", &format!("{PROXY},{install}"));
 
         for object in ["Deployment", "StatefulSet", "Job", "Pod"].iter().flat_map(|kind| objects(&manifest, kind)) {
             assert_contains(object, r#"sidecar.istio.io/nativeSidecar: "true""#);

@@ -11,14 +11,14 @@ const HEADER: &str = "# Written by make charts";
 /// The values of the README's install, and what each file in examples/rendered adds to them.
 pub(crate) const README_VALUES: [&str; 3] = [
     "image.repository=registry.example/redleader",
-    "app.image=registry.example/my-app:1,app.port=8080",
+    "app.image=registry.example/my-app:1,app.port=8080,proxy.enabled=true",
     "app.readinessProbe.httpGet.port=8080,app.readinessProbe.httpGet.path=/ready",
 ];
 const INSTALLS: [(&str, &str); 4] = [
     ("default", "mode=label"),
     ("gated", "mode=readiness,publish.label=true,publish.condition=true,rolloutHandover=true"),
     ("lease", "lease.enabled=true"),
-    ("proxy", "proxy.enabled=true"),
+    ("without-proxy", "proxy.enabled=false"),
 ];
 
 pub(crate) fn template(arguments: &[&str]) -> String {

@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use crate::compatibility::{INJECTOR, MAIN, OWN, render};
+use crate::compatibility::{MAIN, OWN, render};
 use crate::defaults::notes;
 use crate::handover::object;
 use crate::probes::{self, variable};
 use test_support::example_chart;
 
-const APP: &str = "mode=all,app.image=web,app.port=8080";
+const APP: &str = "mode=all,app.image=web,app.port=8080,proxy.enabled=false";
 const INGRESS: &str = "ingress.enabled=true,ingress.hosts[0].host=app.example.com";
 const ROUTE: &str = "httpRoute.enabled=true,httpRoute.parentRefs[0].name=gateway";
 
@@ -50,7 +50,7 @@ fn nothing_in_a_pod_waits_for_the_election() {
 fn the_replicas_get_a_label_and_a_role_only_on_request() {
     for chart in [MAIN, OWN] {
         for (value, publishes) in [("publish.label=false", false), ("publish.label=true", true)] {
-            let manifest = render(chart, &[APP, value, "wait.enabled=false"]).unwrap();
+            let manifest = render(chart, &[APP, value, "wait.enabled=false,admissionPolicy.enabled=false"]).unwrap();
             assert_eq!(manifest.contains("REDLEADER_KUBE_LABEL"), publishes, "{chart}: {value}");
             assert_eq!(manifest.contains(r#"["get","watch","patch"]"#), publishes, "{chart}: {value}");
             assert!(!manifest.contains("redleader.dev/role") && !manifest.contains("SERVICE_SELECTOR"), "{manifest}");
@@ -87,7 +87,10 @@ fn values_that_keep_requests_from_standbys_are_rejected_with_their_reason() {
     for chart in [MAIN, OWN] {
         for (values, reason) in [
             (&["proxy.enabled=true"][..], "the proxy passes requests only to the leader's app"),
-            (&["wrap.enabled=true,app.command={a}"], "a standby would have no running app"),
+            (
+                &["wrap.enabled=true,app.command={a},admissionPolicy.enabled=true"],
+                "a standby would have no running app",
+            ),
             (&[INGRESS, "ingress.backend=leader"], "ingress.backend leader cannot be used in mode all"),
             (&[ROUTE, "httpRoute.backend=leader"], "httpRoute.backend leader cannot be used in mode all"),
         ] {
@@ -96,9 +99,6 @@ fn values_that_keep_requests_from_standbys_are_rejected_with_their_reason() {
             render(chart, &[&[APP, "mode=label"], values].concat()).unwrap();
         }
     }
-
-    let err = render(INJECTOR, &["redis.addresses={a},mode=all"]).unwrap_err();
-    assert!(err.contains("must be one of label, readiness"), "{err}");
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn the_notes_do_not_take_the_service_for_the_leader() {
 #[ignore = "needs Helm"]
 fn the_example_chart_keeps_its_service_and_needs_no_role() {
     let chart = example_chart();
-    let values = "redleader.mode=all,lifecycle.preStop.sleep.seconds=5";
+    let values = "redleader.mode=all,redleader.proxy.enabled=false,lifecycle.preStop.sleep.seconds=5";
     let manifest = render(chart.path().to_str().unwrap(), &[values]).unwrap();
 
     assert!(manifest.contains("preStop: sleep: seconds: 5"), "{manifest}");

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use crate::compatibility::{MAIN, main_chart_with, render, render_lines};
 use crate::handover::object;
 
-const APP: &str = "app.image=web,app.port=8080";
-const WRAPPER: &str = "wrap.enabled=true,app.command={a}";
+const APP: &str = "app.image=web,app.port=8080,proxy.enabled=false";
+const WRAPPER: &str = "wrap.enabled=true,app.command={a},admissionPolicy.enabled=true";
 const SELECTS_ROLE: &str = "redleader.dev/role: leader";
 const PUBLISHES_LABEL: &str = "REDLEADER_KUBE_LABEL";
 

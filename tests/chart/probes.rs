@@ -17,8 +17,15 @@ const STARTUP: &str = "REDLEADER_PROXY_STARTUP_CHECK";
 
 /// Returns the manifest and notes of a wrapped app with these further values, or Helm's error.
 pub(crate) fn render(chart: &str, more: &[&Value]) -> Result<String, String> {
-    let app = json!({"image": "a", "command": ["/a"], "port": 8080, "ports": [{"name": "db", "port": 5432}]});
-    let base = json!({"mode": "label", "redis": {"addresses": ["a"]}, "wrap": {"enabled": true}, "app": app});
+    let base = json!({
+        "mode": "label",
+        "redis": {"addresses": ["a"]},
+        "wrap": {"enabled": true},
+        "proxy": {"enabled": false},
+        "admissionPolicy": {"enabled": true},
+        "app": {"image": "a", "command": ["/a"], "port": 8080, "ports": [{"name": "db", "port": 5432, "proxy": "tcp"}]},
+    });
+
     let directory = TempDir::new();
     let mut helm = helm();
     helm.args(["install", "r", chart, "--dry-run=client"]);

@@ -30,7 +30,7 @@ fn packed_charts_and_manifests_name_the_pushed_image() {
             ("global.imageRegistry=mirror.example,image.repository=own.example/r", "own.example/r"),
             ("image.repository=redleader", "redleader"),
         ] {
-            let manifest = render(&chart, &["redis.addresses={a}", values]).unwrap();
+            let manifest = render(&chart, &["mode=label,redis.addresses={a}", values]).unwrap();
             assert!(manifest.contains(&format!("\"{repository}:{VERSION}")), "{name}, {values}: {manifest}");
         }
     }

@@ -2,9 +2,11 @@
 
 use crate::compatibility::{INJECTOR, MAIN, render_lines};
 
-pub(crate) const APP: &str = "app.image=example/app:1,app.port=8080";
-pub(crate) const WRAP: &str = "wrap.enabled=true,app.image=example/app:1,app.command={/bin/worker}";
-const PROXY: &str = "app.image=example/app:1,app.port=8080,proxy.enabled=true,redis.addresses={a}";
+pub(crate) const APP: &str = "app.image=example/app:1,app.port=8080,proxy.enabled=false";
+pub(crate) const WRAP: &str =
+    "wrap.enabled=true,app.image=example/app:1,app.command={/bin/worker},admissionPolicy.enabled=true";
+const PROXY: &str =
+    "app.image=example/app:1,app.port=8080,proxy.enabled=true,proxy.forwardedFor=keep,redis.addresses={a}";
 const INGRESS: &str = "ingress.enabled=true,ingress.hosts[0].host=app.example.com";
 const ROUTE: &str = "httpRoute.enabled=true,httpRoute.parentRefs[0].name=gateway";
 
@@ -96,7 +98,12 @@ const REJECTED_WITH_PROXY: &[(&str, &str)] = &[
     ("app.ports[0].name=app-direct,app.ports[0].port=81", "choose another one"),
     ("app.ports[0].name=a,app.ports[0].port=53,app.ports[0].protocol=UDP", "supports only TCP"),
     ("app.ports[0].name=a,app.ports[0].port=81,app.ports[0].proxy=http,app.ports[0].appProtocol=grpc", "proxy: tcp"),
-    ("app.lifecycle.preStop.sleep.seconds=5", "a request to /drained"),
+    ("proxy.port=8080", "proxy.port 8080 is already a port"),
+    ("proxy.port=8080,app.port=8081,app.readinessProbe.httpGet.port=8080", "proxy.port 8080 is already a port"),
+    ("proxy.port=9797", "proxy.port 9797 is already a port"),
+    ("proxy.port=9798", "proxy.port 9798 is already a port"),
+    ("proxy.port=app", "proxy.port must be a port number"),
+    ("proxy.appAddress=127.0.0.1", "proxy.appAddress must be one of pod"),
     ("service.spec.clusterIP=None", "headless Service"),
     ("terminationGracePeriodSeconds=45", "raise it to 46"),
     ("extraEnv[0].name=REDLEADER_PROXY,extraEnv[0].value=tcp:1=2", "use proxy.enabled"),
@@ -112,7 +119,7 @@ fn values_that_cannot_work_with_the_proxy_are_rejected() {
     }
 
     for values in ["proxy.enabled=true", "settings.REDLEADER_PEER_ADDRESS=10.0.0.1"] {
-        let err = render_lines(INJECTOR, &["--set=lease.enabled=true", "--set", values]).expect_err(values);
+        let err = render_lines(INJECTOR, &["--set=lease.enabled=true,mode=all", "--set", values]).expect_err(values);
         assert!(err.contains("the redleader chart or the library chart"), "{values}: {err}");
     }
 }

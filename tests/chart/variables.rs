@@ -6,7 +6,7 @@ use crate::compatibility::{MAIN, OWN, main_chart_with, render, render_lines};
 
 /// A wrapped app with the proxy, which accepts all of the values below at once.
 const APP: &str = "mode=readiness,app.image=a,app.port=8080,app.command={a},wrap.enabled=true,proxy.enabled=true,\
-                   terminationGracePeriodSeconds=600";
+                   admissionPolicy.enabled=true,terminationGracePeriodSeconds=600";
 
 /// A value with a text that is not its default, its environment variable, and the text of that.
 type Setting = (&'static str, &'static str, &'static str);
@@ -28,6 +28,7 @@ const ON_REDIS: &[Setting] = &[
     ("nodeTimeout=600ms", "NODE_TIMEOUT", "600ms"),
     ("preferZones={a}", "PREFER_ZONE", "a"),
     ("proxy.drainTimeout=6s", "PROXY_DRAIN_TIMEOUT", "6s"),
+    ("proxy.forwardedFor=keep", "PROXY_FORWARDED_FOR", "keep"),
     ("proxy.maxConnections=500", "PROXY_MAX_CONNECTIONS", "500"),
     ("proxy.routingDelay=7s", "ROUTING_DELAY", "7s"),
     ("proxy.startupCheck=/started", "PROXY_STARTUP_CHECK", "/started"),

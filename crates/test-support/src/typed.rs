@@ -82,7 +82,7 @@ pub fn file(entries: &[(impl AsRef<str>, impl AsRef<str>)]) -> String {
 /// Like [`file()`], but begins with the values that the chart in this directory requires.
 pub fn file_for(chart: &str, entries: &[(&str, &str)]) -> String {
     let required: &[(&str, &str)] = match chart {
-        "charts/redleader" => &[("app.image", "example/app:1"), ("app.port", "8080")],
+        "charts/redleader" => &[("app.image", "example/app:1"), ("app.port", "8080"), ("proxy.enabled", "false")],
         "charts/redleader-injector" => &[("mode", "label"), ("redis.addresses", "[a, b, c]")],
         _ => &[],
     };

@@ -22,6 +22,7 @@ spec:
         {{- end }}
     spec:
       serviceAccountName: {{ include "redleader.serviceAccountName" $redleader }}
+      automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ include "redleader.terminationGracePeriodSeconds" $redleader }}
       {{- include "redleader.readinessGates" $redleader | nindent 6 }}
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}

@@ -65,7 +65,8 @@ fn common_values_reach_every_object(cluster: &Cluster) {
         "podSpec": {"schedulerName": "default-scheduler", "dnsPolicy": "Default"},
         "errands": {"podLabels": {"errand": "yes"}}, "nodes": {"podLabels": {"node": "yes"}, "priorityClassName": ""},
         "app": {"image": "example/app:1", "port": 8080, "serviceAccountToken": true,
-            "ports": [{"name": "grpc", "port": 9090, "servicePort": 90}]},
+            "ports": [{"name": "grpc", "port": 9090, "servicePort": 90, "proxy": "tcp"}]},
+        "proxy": {"enabled": true}, "admissionPolicy": {"enabled": true},
         "extraContainers": [{"name": "more", "image": "mirror.example/all/more:1", "securityContext":
             {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}}],
         "leadershipFile": "/run/leadership/leader.json",
@@ -121,6 +122,7 @@ fn duplicate_env_vars(cluster: &Cluster) {
     let twice = json!([{"name": "POD_NAME", "value": "mine"}, {"name": "REDLEADER_LOG_LEVEL", "value": "debug"}]);
     for wrap in [false, true] {
         let values = json!({"extraEnv": twice, "wrap": {"enabled": wrap}, "nodes": {"existingSecret": "a"},
+            "proxy": {"enabled": false}, "admissionPolicy": {"enabled": true},
             "app": {"image": "example/app:1", "port": 8080, "command": ["/app"], "env": [
                 {"name": "POD_NAME", "value": "the app's"}, {"name": "REDLEADER_URL", "value": "there"}]}});
         let all = objects(cluster, &chart(), "r", &values, &["--server-side"]).expect("no duplicate names");
@@ -145,7 +147,8 @@ fn duplicate_env_vars(cluster: &Cluster) {
 
 fn any_name(cluster: &Cluster) {
     cluster.namespace(NAMESPACE);
-    let values = json!({"app": {"image": "example/app:1", "port": 8080}, "networkPolicy": {"enabled": true}});
+    let values = json!({"app": {"image": "example/app:1", "port": 8080}, "proxy": {"enabled": true},
+        "networkPolicy": {"enabled": true}});
     let long = "1-release.with-a.name-that-is-as-long-as-names-may-be";
     for release in ["v1.2", "20161216", long] {
         objects(cluster, &chart(), release, &values, &[]).unwrap_or_else(|err| panic!("{release}: {err}"));

@@ -52,7 +52,8 @@ fn ports(container: &Value) -> String {
 
 fn objects(cluster: &Cluster) {
     const NAMESPACE: &str = "chart-proxy-objects";
-    const MORE: &str = "app.ports[0].name=db,app.ports[0].port=9081,app.ports[1].name=ws,app.ports[1].port=81,\
+    const MORE: &str = "app.ports[0].name=db,app.ports[0].port=9081,app.ports[0].proxy=tcp,\
+                        app.ports[1].name=ws,app.ports[1].port=81,\
                         app.ports[1].appProtocol=kubernetes.io/ws,app.readinessProbe.httpGet.port=app,\
                         app.livenessProbe.tcpSocket.port=db,networkPolicy.enabled=true,proxy.maxConnections=500";
     cluster.namespace(NAMESPACE);
@@ -119,8 +120,8 @@ fn pods(cluster: &Cluster) {
         assert_eq!(app["lifecycle"]["preStop"]["httpGet"]["port"], 9797);
         assert_eq!(ports(app), "app=9080 app-direct=8080");
     }
-    let hooked = pod("app.lifecycle.preStop.exec.command={wget,127.0.0.1:9797/drained}");
-    let expected = json!({"preStop": {"exec": {"command": ["wget", "127.0.0.1:9797/drained"]}}});
+    let hooked = pod("app.lifecycle.preStop.exec.command={nginx,-s,quit}");
+    let expected = json!({"preStop": {"exec": {"command": ["nginx", "-s", "quit"]}}});
     assert_eq!(hooked["containers"][0]["lifecycle"], expected);
 
     let wrapped = pod(&format!("{WRAP},proxy.protocol=tcp"));
@@ -146,10 +147,10 @@ const GRACE_PERIODS: &[(&str, u64)] = &[
     // The successor's stop timeout, two hook timeouts and the app's start.
     (WRAP, 46 + 10 + 3 + 60),
     // The user's own period may be shorter than the default.
-    ("wrap.enabled=true,app.command={/app},terminationGracePeriodSeconds=46", 46),
+    ("wrap.enabled=true,app.command={/app},admissionPolicy.enabled=true,terminationGracePeriodSeconds=46", 46),
 ];
 
-const WRAP: &str = "wrap.enabled=true,app.command={/app}";
+const WRAP: &str = "wrap.enabled=true,app.command={/app},admissionPolicy.enabled=true";
 
 fn settings(cluster: &Cluster) {
     const NAMESPACE: &str = "chart-proxy-settings";
@@ -202,7 +203,7 @@ fn turning_off(cluster: &Cluster) {
     const NAMESPACE: &str = "chart-proxy-off";
     cluster.namespace(NAMESPACE);
     let upgrade = |values: &str| {
-        let values = format!("{PROXY},replicas=0,{values}");
+        let values = format!("{PROXY},replicas=0,admissionPolicy.enabled=false,{values}");
         let mut helm = cluster.command("helm");
         helm.args(["upgrade", "--install", "--no-hooks", "-n", NAMESPACE, "--set", &values, "r"]);
         helm.arg(chart()).output().expect("helm runs")
@@ -210,7 +211,7 @@ fn turning_off(cluster: &Cluster) {
     for (enabled, is_open) in [(true, true), (false, true), (false, false)] {
         let output = upgrade(&format!("networkPolicy.enabled=true,proxy.enabled={enabled}"));
         let notes = must_succeed("helm upgrade", output);
-        assert_eq!(notes.contains("--set proxy.enabled=true"), !enabled, "{notes}");
+        assert_eq!(notes.contains("must close its connections"), !enabled, "{notes}");
         let path = format!("/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/networkpolicies/r-redleader");
         let rules = cluster.get(&path).expect("a NetworkPolicy")["spec"]["ingress"].to_string();
         assert_eq!([rules.contains("9080"), rules.contains("9798")], [is_open; 2], "{rules}");

@@ -35,7 +35,7 @@ pub const CASES: &[Case] = &[
     ),
 ];
 
-const APP: &str = "app.image=example/app:1,app.port=8080";
+const APP: &str = "app.image=example/app:1,app.port=8080,proxy.enabled=false";
 const WRAP: &str = "wrap.enabled=true,app.image=example/app:1,app.command={/bin/worker}";
 
 /// Values that enable every feature that needs no CRD.
@@ -63,8 +63,9 @@ fn every_object_is_served(cluster: &Cluster) {
         for mode in ["readiness", "label", "gate"] {
             for app in [APP, WRAP] {
                 let mode = format!("mode={mode}");
-                let words =
-                    ["r", "-n", "chart", "--kube-version", version, "--set", &mode, "--set", app, "--set", EVERYTHING];
+                let policy = format!("admissionPolicy.enabled={}", version != "1.29.0");
+                let values = [&mode, app, EVERYTHING, &policy].join(",");
+                let words = ["r", "-n", "chart", "--kube-version", version, "--set", &values];
                 let objects = served(cluster, "chart", &rendered(cluster, &words), &[]);
                 let objects = objects.unwrap_or_else(|err| panic!("{words:?}: {err}"));
                 kinds.extend(objects.iter().map(|object| object["kind"].as_str().unwrap_or_default().to_owned()));
@@ -72,6 +73,7 @@ fn every_object_is_served(cluster: &Cluster) {
         }
     }
     let others = "admissionPolicy.enabled=true,proxy.enabled=true,replicasService.type=NodePort,preferZones={a},\
+                  proxy.forwardedFor=keep,proxy.port=8000,proxy.appAddress=pod,\
                   ingress.enabled=true,ingress.hosts[0].paths[0].path=/,leadershipFile=/run/leadership/now";
     let manifest = rendered(cluster, &["r", "-n", "chart", "--set", APP, "--set", EVERYTHING, "--set", others]);
     assert_no_drift(cluster, &manifest, &served(cluster, "chart", &manifest, &[]).expect("all features are accepted"));
@@ -98,8 +100,8 @@ fn production_values(cluster: &Cluster) {
     let file = format!("--values={}", directory.write("production.yaml", &block).display());
 
     for install in [LABEL, GATED] {
-        let manifest =
-            rendered(cluster, &["r", "-n", NAMESPACE, "--kube-version=1.37.0", &file, "--set", APP, "--set", install]);
+        let values = format!("{APP},proxy.enabled=true,{install}");
+        let manifest = rendered(cluster, &["r", "-n", NAMESPACE, "--kube-version=1.37.0", &file, "--set", &values]);
         let objects = served(cluster, NAMESPACE, &manifest, &[]).unwrap_or_else(|err| panic!("{install}: {err}"));
 
         let pod = |kind| find(&objects, kind)["spec"]["template"]["spec"].take();

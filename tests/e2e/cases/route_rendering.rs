@@ -21,6 +21,7 @@ const MAIN: &str = "charts/redleader";
 const OWN_CHART: &str = "tests/fixtures/own-chart";
 const INGRESS: &str = "ingress.enabled=true,ingress.hosts[0].host=app.example.com";
 const ROUTE: &str = "httpRoute.enabled=true,httpRoute.parentRefs[0].name=gateway";
+const KEEP: &str = "proxy.forwardedFor=keep";
 
 fn replicas_service(cluster: &Cluster) {
     const NAMESPACE: &str = "chart-replicas-service";
@@ -56,8 +57,8 @@ fn routes(cluster: &Cluster) {
                         httpRoute.rules[1].filters[0].requestRedirect.scheme=https";
     cluster.namespace(NAMESPACE);
     install_gateway_api(cluster);
-    let both = [INGRESS, ROUTE].join(",");
-    let in_own_chart = both.replace("ingress.", "redleader.ingress.").replace("httpRoute.", "redleader.httpRoute.");
+    let both = [INGRESS, ROUTE, KEEP].join(",");
+    let in_own_chart = format!("redleader.{}", both.replace(',', ",redleader."));
     let variants: [(&str, &[&str], &str, u16); 4] = [
         (MAIN, &[PROXY, &both, MORE], "r-redleader-replicas", 80),
         (MAIN, &[PROXY, &both, "proxy.enabled=false"], "r-redleader", 8080),
@@ -85,7 +86,7 @@ fn route_does_not_drift(cluster: &Cluster, namespace: &str) {
             {"matches": [{"headers": pair, "queryParams": pair}, {"path": {"value": "/a"}}]},
             {"filters": [{"type": "RequestRedirect", "requestRedirect": {"scheme": "https"}}]}]});
     let values = format!("--set-json=httpRoute={route}");
-    let words = ["r", "-n", namespace, "-s", "templates/httproute.yaml", "--set", PROXY, &values];
+    let words = ["r", "-n", namespace, "-s", "templates/httproute.yaml", "--set", PROXY, "--set", KEEP, &values];
     let manifest = render(cluster, &chart(), &words).expect("the chart renders");
     let objects = served(cluster, namespace, &manifest, &[]).expect("the API server accepts the route");
     assert_no_drift(cluster, &manifest, &objects);

@@ -32,12 +32,15 @@ pub const CASES: &[Case] = &[
 
 type Entries = &'static [(&'static str, &'static str)];
 
-const APP: Entries = &[("app.image", "example/app:1"), ("app.port", "8080")];
+const APP: Entries = &[("app.image", "example/app:1"), ("app.port", "8080"), ("proxy.enabled", "false")];
 const NODES: Entries = &[("redis.addresses", "[a, b, c]")];
-const WRAP: Entries = &[("app.image", "example/app:1"), ("app.command", "[/app]"), ("wrap.enabled", "true"), NODES[0]];
+const INJECTED: Entries = &[("mode", "label"), NODES[0]];
+const WRAP: Entries =
+    &[APP[0], ("app.command", "[/app]"), ("wrap.enabled", "true"), ("admissionPolicy.enabled", "true"), NODES[0]];
 const MANY_FEATURES: Entries = &[
     APP[0],
     APP[1],
+    ("proxy.enabled", "true"),
     ("nodes.persistence.enabled", "true"),
     ("admissionPolicy.enabled", "true"),
     ("networkPolicy.enabled", "true"),
@@ -50,8 +53,15 @@ const MONITORING: &str = "charts/redleader-monitoring";
 const OWN: &str = "tests/fixtures/own-chart";
 
 /// Charts with valid base values, which a generated file modifies.
-const BASES: &[(&str, Entries)] =
-    &[(MAIN, APP), (MAIN, WRAP), (MAIN, MANY_FEATURES), (MAIN, WRAP), (OWN, APP), (INJECTOR, NODES), (MONITORING, &[])];
+const BASES: &[(&str, Entries)] = &[
+    (MAIN, APP),
+    (MAIN, WRAP),
+    (MAIN, MANY_FEATURES),
+    (MAIN, WRAP),
+    (OWN, APP),
+    (INJECTOR, INJECTED),
+    (MONITORING, &[]),
+];
 
 /// Returns a chart, a values file with one or two changes, and the changed keys.
 fn generate(seed: u64) -> (PathBuf, String, Vec<String>) {
@@ -150,7 +160,7 @@ fn generated_files(cluster: &Cluster) {
 /// Checks that each check can pass and fail, also with the features that few seeds turn on.
 fn controls(checker: &mut ValuesChecker<'_>) {
     for feature in [("lease.enabled", "false"), ("lease.enabled", "true"), ("proxy.enabled", "true")] {
-        let file = typed::file(&[APP[0], APP[1], ("ttl", "17s"), feature]);
+        let file = typed::file(&[APP[0], APP[1], APP[2], ("ttl", "17s"), feature]);
         let manifest = checker.render(&chart(), &file).expect("the values are accepted");
         checker.works(&manifest).unwrap();
 
@@ -161,7 +171,7 @@ fn controls(checker: &mut ValuesChecker<'_>) {
         }
     }
 
-    let file = typed::file(&[APP[0], APP[1], ("extraEnv", "[{name: REDLEADER_KUBE_LABEL, value: 'off'}]")]);
+    let file = typed::file(&[APP[0], APP[1], APP[2], ("extraEnv", "[{name: REDLEADER_KUBE_LABEL, value: 'off'}]")]);
     let manifest = checker.render(&chart(), &file).expect("the chart validates each environment variable separately");
     let error = checker.works(&manifest).expect_err("the Service's selector needs the label");
     conflict_at_startup(error, &["KUBE_LABEL".to_owned()]).unwrap();
@@ -223,7 +233,7 @@ fn examples(cluster: &Cluster) {
 /// This also checks that the defaults in the rules match those in values.yaml.
 fn empty_is_default(cluster: &Cluster) {
     let checker = ValuesChecker::new(cluster, "typed-empty");
-    for (chart, start) in [(MAIN, &[][..]), (MAIN, MANY_FEATURES), (INJECTOR, NODES), (MONITORING, &[])] {
+    for (chart, start) in [(MAIN, &[][..]), (MAIN, MANY_FEATURES), (INJECTOR, INJECTED), (MONITORING, &[])] {
         let chart = package().join(chart);
         let keys = typed::keys(&chart);
         let expected = checker.render(&chart, &typed::file(start)).expect("the base values render");

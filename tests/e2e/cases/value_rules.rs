@@ -95,7 +95,7 @@ fn running(cluster: &Cluster) {
 }
 
 fn notes(cluster: &Cluster) {
-    let values = "--set=app.image=example/app:1,app.port=8080";
+    let values = "--set=app.image=example/app:1,app.port=8080,proxy.enabled=false";
     let notes = must_succeed("install", helm(cluster, "default", &chart(), &["notes", "--dry-run=client", values]));
     let (_, notes) = notes.split_once("\nNOTES:\n").expect("notes");
     assert!(notes.contains("docs/guides/sidecar.md#open-connections") && !notes.contains("never answer"), "{notes}");

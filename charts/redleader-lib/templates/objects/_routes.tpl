@@ -67,11 +67,16 @@ lacks the running pods that have no proxy. It takes the argument of `redleader.i
   {{- end -}}
 
   {{- if $lacksProxy -}}
-    {{- $apiVersion := ternary "networking.k8s.io/v1" "gateway.networking.k8s.io/v1" (eq .key "ingress") -}}
-    {{- $kind := ternary "Ingress" "HTTPRoute" (eq .key "ingress") -}}
-    {{- if lookup $apiVersion $kind $context.Release.Namespace (include "redleader.fullname" $context) -}}
-      true
-    {{- end -}}
+    {{- include "redleader.internal.routeExists" . -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* True if the cluster has the route. It takes the argument of `redleader.internal.routeBackend`. */}}
+{{- define "redleader.internal.routeExists" -}}
+  {{- $apiVersion := ternary "networking.k8s.io/v1" "gateway.networking.k8s.io/v1" (eq .key "ingress") -}}
+  {{- $kind := ternary "Ingress" "HTTPRoute" (eq .key "ingress") -}}
+  {{- if lookup $apiVersion $kind .context.Release.Namespace (include "redleader.fullname" .context) -}}
+    true
   {{- end -}}
 {{- end -}}
 

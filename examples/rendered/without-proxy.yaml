@@ -1,5 +1,5 @@
 # Written by make charts, from the README's install
-# with proxy.enabled=true
+# with proxy.enabled=false
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -28,11 +28,10 @@ spec:
         app.kubernetes.io/component: replica
         app.kubernetes.io/instance: my-app
         app.kubernetes.io/name: redleader
-        redleader.dev/proxy: "true"
     spec:
       serviceAccountName: "my-app-redleader"
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 46
+      terminationGracePeriodSeconds: 30
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -69,10 +68,10 @@ spec:
             readOnlyRootFilesystem: true
           resources:
             limits:
-              memory: 512Mi
-            requests:
-              cpu: 100m
               memory: 32Mi
+            requests:
+              cpu: 10m
+              memory: 16Mi
           args: [run]
           env:
             - name: POD_NAME
@@ -102,7 +101,7 @@ spec:
             - name: REDLEADER_GRACE
               value: "3s"
             - name: REDLEADER_HANDOVER_DELAY
-              value: "0s"
+              value: "1500ms"
             - name: REDLEADER_LISTEN
               value: ":9797"
             - name: REDLEADER_LOG_LEVEL
@@ -113,14 +112,6 @@ spec:
               value: "on"
             - name: REDLEADER_KUBE_DELETION_COST
               value: "on"
-            - name: POD_PEER_IP
-              valueFrom:
-                fieldRef:
-                  fieldPath: status.podIP
-            - name: REDLEADER_PEER_ADDRESS
-              value: "[$(POD_PEER_IP)]:9798"
-            - name: REDLEADER_PROXY
-              value: "http:9080=8080"
             - name: POD_SELECTOR_LABEL_0
               valueFrom:
                 fieldRef:
@@ -137,7 +128,6 @@ spec:
               value: "app.kubernetes.io/component=$(POD_SELECTOR_LABEL_0),app.kubernetes.io/instance=$(POD_SELECTOR_LABEL_1),app.kubernetes.io/name=$(POD_SELECTOR_LABEL_2),redleader.dev/role=leader"
           ports:
             - {name: redleader, containerPort: 9797, protocol: TCP}
-            - {name: redleader-peer, containerPort: 9798, protocol: TCP}
           startupProbe:
             httpGet: {path: /livez, port: redleader}
             periodSeconds: 1
@@ -154,15 +144,15 @@ spec:
             periodSeconds: 1
             timeoutSeconds: 1
             failureThreshold: 1
-          # A terminating replica hands over first, and forwards requests until the Service has removed the pod.
+          # A terminating replica stops campaigning, but keeps a lock that it holds until its app has exited.
           lifecycle:
             preStop:
               exec:
-                command: [/redleader, drain, --handover]
+                command: [/redleader, drain]
           volumeMounts:
             - {name: redleader-redis, mountPath: /run/redleader/redis, readOnly: true}
             - {name: redleader-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
-          # A native sidecar: the app gets SIGTERM first, and the proxy runs until the app has exited.
+          # A native sidecar: the app gets SIGTERM first, and the lock is extended until the app has exited.
           restartPolicy: Always
       containers:
         - name: app
@@ -176,17 +166,11 @@ spec:
             httpGet:
               path: /ready
               port: 8080
-          lifecycle:
-            preStop:
-              httpGet:
-                path: /drained
-                port: 9797
           env:
             - name: REDLEADER_URL
               value: "http://127.0.0.1:9797"
           ports:
-            - {name: app, containerPort: 9080, protocol: TCP}
-            - {name: app-direct, containerPort: 8080, protocol: TCP}
+            - {name: app, containerPort: 8080, protocol: TCP}
       volumes:
         - name: redleader-redis
           secret:

@@ -1,0 +1,125 @@
+//! Checks that both charts find the namespace's Services and NetworkPolicies. No case starts a pod.
+//!
+//! tests/chart/other_objects.rs has the rules by which they judge these objects.
+
+use std::path::Path;
+use std::process::Output;
+
+use serde_json::{Value, json};
+
+use crate::case::{Case, in_parallel};
+use crate::cluster::{Cluster, fails_with, must_succeed, package};
+use test_support::example_chart;
+
+pub const CASES: &[Case] = &[Case::new(
+    "own-objects",
+    own_objects,
+    "Helm rejects a Service that bypasses the proxy, and a NetworkPolicy that blocks it",
+)];
+
+const DRY_RUN: &str = "--dry-run=server";
+
+/// A release without pods, whose app has the port 8080.
+struct Subject<'a> {
+    cluster: &'a Cluster,
+    namespace: &'a str,
+    chart: &'a Path,
+    values: &'a str,
+    /// The prefix of redleader's values.
+    prefix: &'a str,
+    port_name: &'a str,
+    /// The values with which the proxy takes the port 8080.
+    takes_number: &'a str,
+}
+
+fn own_objects(cluster: &Cluster) {
+    let main = package().join("charts/redleader");
+    let example = example_chart();
+    let subjects = [
+        Subject {
+            cluster,
+            namespace: "own-objects-main",
+            chart: &main,
+            values: "replicas=0,app.image=example/app:1,app.port=8080,redis.addresses={a},wait.enabled=false",
+            prefix: "",
+            port_name: "app",
+            takes_number: "proxy.port=8080,app.port=8081",
+        },
+        Subject {
+            cluster,
+            namespace: "own-objects-library",
+            chart: example.path(),
+            values: "replicaCount=0",
+            prefix: "redleader.",
+            port_name: "http",
+            takes_number: "redleader.proxy.port=8080,service.port=8081",
+        },
+    ];
+
+    in_parallel(&subjects, |subject| {
+        cluster.namespace(subject.namespace);
+        subject.checks_services();
+        subject.checks_policies();
+        subject.names_the_missing_permission();
+        cluster.kubectl(&["delete", "namespace", subject.namespace, "--wait=false"]);
+    });
+}
+
+impl Subject<'_> {
+    /// Installs or upgrades the release with the proxy.
+    fn helm(&self, flags: &[&str]) -> Output {
+        let prefix = self.prefix;
+        let choices = format!("{prefix}proxy.enabled=true,{prefix}admissionPolicy.enabled=false");
+
+        let mut helm = self.cluster.command("helm");
+        helm.args(["upgrade", "--install", "--no-hooks", "--disable-openapi-validation", "-n", self.namespace]);
+        helm.args(["--set", self.values, "--set", &choices, "--set", "podLabels.tier=web"]);
+        helm.args(flags).arg("r").arg(self.chart).output().expect("helm runs")
+    }
+
+    fn apply(&self, api_version: &str, kind: &str, spec: &Value) {
+        let metadata = json!({"name": "mine", "namespace": self.namespace});
+        let object = json!({"apiVersion": api_version, "kind": kind, "metadata": metadata, "spec": spec});
+        self.cluster.apply(&object.to_string());
+    }
+
+    fn checks_services(&self) {
+        // The API server fills in the target and the protocol.
+        self.apply("v1", "Service", &json!({"selector": {"tier": "web"}, "ports": [{"port": 8080}]}));
+        fails_with(&self.helm(&[]), &["Service mine has targetPort 8080", "proxy.port=8080"]);
+        assert_eq!(self.cluster.list(&format!("/api/v1/namespaces/{}/services", self.namespace)).len(), 1);
+        must_succeed("an install with proxy.port", self.helm(&[DRY_RUN, "--set", self.takes_number]));
+
+        let ports = json!([{"port": 8080, "targetPort": self.port_name}]);
+        self.apply("v1", "Service", &json!({"selector": {"tier": "web"}, "ports": ports}));
+        must_succeed("an install with the port's name", self.helm(&[]));
+    }
+
+    fn checks_policies(&self) {
+        let apply = |ports: Value| {
+            let spec = json!({"podSelector": {}, "ingress": [{"ports": ports}]});
+            self.apply("networking.k8s.io/v1", "NetworkPolicy", &spec);
+        };
+
+        apply(json!([{"port": self.port_name}, {"port": 9798}]));
+        must_succeed("an upgrade with the port's name", self.helm(&[DRY_RUN]));
+
+        apply(json!([{"port": 8080}]));
+        fails_with(&self.helm(&[]), &["NetworkPolicy mine admits clients to port 8080", "proxy.port=8080"]);
+
+        // The same policy is exempt as a part of the release.
+        let namespace = format!("meta.helm.sh/release-namespace={}", self.namespace);
+        let annotate = ["annotate", "-n", self.namespace, "networkpolicy", "mine"];
+        self.cluster.kubectl(&[&annotate[..], &["meta.helm.sh/release-name=r", &namespace]].concat());
+        must_succeed("an upgrade with the release's policy", self.helm(&[DRY_RUN]));
+    }
+
+    fn names_the_missing_permission(&self) {
+        let resources = "--resource=secrets,services,pods,deployments,statefulsets";
+        self.cluster.kubectl(&["create", "role", "-n", self.namespace, "ci", "--verb=get,list", resources]);
+        self.cluster.kubectl(&["create", "rolebinding", "-n", self.namespace, "ci", "--role=ci", "--user=ci"]);
+
+        let output = self.helm(&[DRY_RUN, "--kube-as-user=ci"]);
+        fails_with(&output, &["proxy.enabled needs the permission to list Services and NetworkPolicies"]);
+    }
+}
