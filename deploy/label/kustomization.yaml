@@ -1,6 +1,6 @@
 # Written by make charts
 # Mode label: all pods are Ready, and Services with the label redleader.dev/route select the leader.
-# limits.yaml is not among the resources, because it is cluster-scoped and several apps share it.
+# List limits.yaml in your own resources. It is cluster-scoped, so here it would collide between apps.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [defaults.yaml, access.yaml]

@@ -7,7 +7,7 @@ nameReference:
   - kind: Secret
     version: v1
     fieldSpecs: [{kind: Rollout, path: spec/template/spec/volumes/secret/secretName}]
-  # Older versions of Kustomize lack this reference, so a name prefix would leave the policy without its binding.
+  # Older versions of Kustomize lack this reference, so a renamed policy would lose its binding.
   - kind: ValidatingAdmissionPolicy
     group: admissionregistration.k8s.io
     fieldSpecs: [{kind: ValidatingAdmissionPolicyBinding, group: admissionregistration.k8s.io, path: spec/policyName}]

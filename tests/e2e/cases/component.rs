@@ -10,7 +10,7 @@ use std::thread;
 use serde_json::{Value, json};
 
 use self::kustomization::{
-    LIMITS, NODES, blocks, build, copy_deploy, delete_policy, documented, edit_file, policy, replaced,
+    LIMITS, NODES, POLICY, POLICY_KINDS, blocks, build, copy_deploy, delete_policy, documented, edit_file, replaced,
 };
 use crate::bench::Bench;
 use crate::case::{Case, sample};
@@ -201,7 +201,7 @@ pub fn test_workload(cluster: &Cluster, name: &str, mode: &str, kind: &str, mani
     app.gone();
     witness.finish().assert_clean(&format!("{kind} with the component {mode}, by the logs"));
     if !is_oldest_kubernetes() {
-        delete_policy(release);
+        delete_policy(release, "my-app");
     }
     bench.remove();
 }
@@ -242,7 +242,7 @@ fn running_release(cluster: &Cluster) {
     assert_plain_election(&app, 3);
 
     run(label);
-    access::assert_restricted(release, APP, &policy(release));
+    access::assert_restricted(release, APP, POLICY);
     let names = cluster.kubectl(&["get", "configmaps,secrets,roles,rolebindings", "-n", namespace, "-o", "name"]);
     assert!(!names.contains("/redleader"), "a name would collide with another app's: {names}");
     let service = target.join("service.yaml");
@@ -256,7 +256,7 @@ fn running_release(cluster: &Cluster) {
     uninstall(cluster, APP, namespace);
     app.gone();
     witness.finish().assert_clean("a release with the sidecar by server-side apply, by the logs");
-    delete_policy(release);
+    cluster.kubectl(&["delete", POLICY_KINDS, POLICY]);
     bench.remove();
 }
 
@@ -299,10 +299,12 @@ fn neighbours(cluster: &Cluster) {
     // The witness checks a single lock, so the other app's sidecar gets a different name.
     let adapted = replaced(blocks(package(), "Notes for every sidecar", "yaml").remove(0), &[("patches:\n", "")]);
     let renamed = "      - {op: replace, path: /spec/template/spec/initContainers/0/name, value: neighbour}";
-    let without_policy = replaced(documented("label"), &[(LIMITS, "")]);
-    let neighbour = render(package(), "two", &format!("{without_policy}{adapted}{renamed}"));
+    let example = documented("label");
+    let neighbour = render(package(), "two", &format!("{example}{adapted}{renamed}"));
     // The last release's kustomization works with the new component, and gets the policy as the changelog says.
-    cluster.apply(&render(package(), "one", &replaced(old_example, &[("app.yaml", &format!("app.yaml{LIMITS}"))])));
+    let policy_name = &example[example.find("  - target:").expect("a patch")..];
+    let upgraded = replaced(old_example, &[("app.yaml", &format!("app.yaml{LIMITS}"))]) + policy_name;
+    cluster.apply(&render(package(), "one", &upgraded));
     cluster.apply(&neighbour);
     let (second, other) = (leads_alone(&one, &first), leads_alone(&two, &Value::Null));
     let sidecar = &other["spec"]["initContainers"][0];
@@ -311,7 +313,7 @@ fn neighbours(cluster: &Cluster) {
     let who = format!("Impersonate-User: system:serviceaccount:{namespace}:one");
     let path = format!("{}?dryRun=All", release.pod_path(&name(&other)));
     let report = cluster.patch_as(&who, &path, &json!({"metadata": {"labels": {"redleader.dev/role": "standby"}}}));
-    assert!(report.expect_err("patching another app's pod is denied").contains("redleader-limits"));
+    assert!(report.expect_err("patching another app's pod is denied").contains(POLICY));
 
     must_succeed("delete", feed(cluster.command("kubectl").args(["delete", "-f-"]), &neighbour));
     assert_eq!(release.evict(&name(&second)), 201);
@@ -321,6 +323,6 @@ fn neighbours(cluster: &Cluster) {
     cluster.kubectl(&["delete", "-n", namespace, "deployment/one"]);
     one.gone();
     witness.finish().assert_clean("an app alongside another, by the logs");
-    delete_policy(release);
+    delete_policy(release, "one");
     bench.remove();
 }

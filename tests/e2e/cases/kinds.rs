@@ -117,7 +117,7 @@ fn jobs(cluster: &Cluster) {
     assert_eq!(order, ["works", "works", "ends", "works", "ends"], "the Jobs must work in turn: {all:?}");
     assert!(all[1].1 == all[2].1 && all[3].1 == all[4].1, "{all:?}");
     witness.finish().assert_clean("jobs by the logs");
-    delete_policy(release);
+    delete_policy(release, "my-app");
     bench.remove();
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::kustomization::{built, delete_policy, documented, documented_on_lease, policy, replaced};
+use super::kustomization::{POLICY, built, delete_policy, documented, documented_on_lease, replaced};
 use super::{manifests, objects, template};
 use crate::case::in_parallel;
 use crate::cases::gated::guide;
@@ -39,11 +39,15 @@ fn plain_election(release: &Release<'_>) {
     assert!(!has_permissions(release, "my-app"));
 }
 
+/// Checks an app in mode `label` after another app has come and gone.
 fn routing(release: &Release<'_>, example: &str) {
     release.cluster.apply(&built(release, &manifests("my-app", 0), example));
-    assert_restricted(release, "my-app", &policy(release));
+    let neighbour = built(release, &manifests("neighbour", 0), &example.replace("my-app", "neighbour"));
+    release.cluster.apply(&neighbour);
+    must_succeed("delete", feed(release.cluster.command("kubectl").args(["delete", "-f-"]), &neighbour));
+    assert_restricted(release, "my-app", &format!("{POLICY}.{}.my-app", release.name));
 
-    delete_policy(release);
+    delete_policy(release, "my-app");
     eventually("only the policy denied the change", LONG, || change_unrelated_pod(release, "my-app").ok());
 }
 

@@ -41,29 +41,36 @@ pub fn documented_on_lease(mode: &str) -> String {
     replaced(example, &[(", role.yaml", LIMITS), ("deploy/all", "deploy/label")]) + patch
 }
 
-/// Returns the name of a release's copy of the admission policy.
-pub fn policy(release: &Release<'_>) -> String {
-    format!("redleader-limits.{}", release.name)
+/// The name of the admission policy in limits.yaml, with which its name in a kustomization begins.
+pub const POLICY: &str = "redleader-limits";
+
+/// The kinds of the objects in limits.yaml.
+pub const POLICY_KINDS: &str = "validatingadmissionpolicybinding,validatingadmissionpolicy";
+
+/// Deletes the admission policy of an app in a release's namespace, if there is one.
+pub fn delete_policy(release: &Release<'_>, app: &str) {
+    let name = format!("{POLICY}.{}.{app}", release.name);
+    release.cluster.kubectl(&["delete", POLICY_KINDS, &name, "--ignore-not-found"]);
 }
 
-/// Deletes a release's copy of the admission policy, if there is one.
-pub fn delete_policy(release: &Release<'_>) {
-    let kinds = "validatingadmissionpolicybinding,validatingadmissionpolicy";
-    release.cluster.kubectl(&["delete", kinds, &policy(release), "--ignore-not-found"]);
+/// Returns the directory of a release's kustomization.
+pub fn directory(release: &Release<'_>) -> PathBuf {
+    release.cluster.root().join(format!("kustomize-{}", release.name))
 }
 
 /// Copies a source tree's deploy directory to `redleader/deploy` in the returned directory, next to a password file.
 ///
-/// The cases run at the same time, so each copy has an admission policy of its own.
+/// The cases run at the same time, so each copy has its own marker, which the policies of other cases ignore.
 pub fn copy_deploy(source: &Path, release: &Release<'_>, password: &str) -> PathBuf {
-    let target = release.cluster.root().join(format!("kustomize-{}", release.name));
+    let target = directory(release);
     let copy = target.join("redleader");
     std::fs::create_dir_all(&copy).expect("the directory is writable");
     let output = release.cluster.command("cp").arg("-r").arg(source.join("deploy")).arg(&copy).output();
     must_succeed("cp", output.expect("cp runs"));
 
+    let marker = format!("limited-by:{}", release.name);
     for file in ["access.yaml", "limits.yaml"] {
-        edit_file(&copy.join("deploy/label").join(file), &[("redleader-limits", &policy(release))]);
+        edit_file(&copy.join("deploy/label").join(file), &[("limited-by:redleader-limits", &marker)]);
     }
     std::fs::write(target.join("password"), password).expect("the directory is writable");
     target

@@ -1,18 +1,22 @@
 //! What the components build, and which kustomizations they reject.
 
+use std::process::Command;
+
 use serde_json::{Value, json};
 
-use super::kustomization::{LIMITS, build, built, documented, documented_on_lease, replaced};
+use super::kustomization::{build, built, directory, documented, documented_on_lease, replaced};
 use super::{manifests, objects};
-use crate::cluster::{Cluster, fails_with, package};
+use crate::cluster::{Cluster, fails_with, must_succeed, package};
 use crate::pod::name;
 use crate::release::Release;
+use test_support::TempDir;
 
 pub fn check(cluster: &Cluster) {
     let release = Release::new(cluster, "component-rendering", &[]);
     plain_election(&release);
     accounts(&release);
     name_prefix(&release);
+    several_apps(&release);
     for mode in ["all", "label"] {
         rollouts(&release, mode);
     }
@@ -101,6 +105,23 @@ fn name_prefix(release: &Release<'_>) {
     assert_eq!(find(&all, "RoleBinding")["subjects"][0]["name"], "test-my-app");
 }
 
+/// Checks that one kustomization can list several apps, each with a policy of its own.
+fn several_apps(release: &Release<'_>) {
+    let parent = TempDir::new();
+    for app in ["one", "two"] {
+        built(release, &manifests(app, 1), &documented("label").replace("my-app", app));
+        let output = Command::new("cp").arg("-r").arg(directory(release)).arg(parent.join(app)).output();
+        must_succeed("cp", output.expect("cp runs"));
+    }
+    parent.write("kustomization.yaml", "resources: [one, two]");
+    let all = objects(release.cluster, &release.cluster.kubectl(&["kustomize", &parent.path().to_string_lossy()]));
+
+    let of_kind = |kind: &'static str| all.iter().filter(move |object| object["kind"] == kind);
+    let policies = Vec::from_iter(of_kind("ValidatingAdmissionPolicy").map(|policy| &policy["metadata"]["name"]));
+    let bound = Vec::from_iter(of_kind("ValidatingAdmissionPolicyBinding").map(|it| &it["spec"]["policyName"]));
+    assert!(policies.len() == 2 && bound == policies, "{policies:?} {bound:?}");
+}
+
 /// `disableNameSuffixHash` applies to the app's ConfigMap and Secret, and with `named` or `lease` to all objects.
 fn hash_suffixes(release: &Release<'_>) {
     let names = |example: &str, is_disabled: bool| {
@@ -126,11 +147,10 @@ fn hash_suffixes(release: &Release<'_>) {
 fn nothing_is_overwritten(release: &Release<'_>) {
     let all = [("one", "label"), ("two", "label"), ("three", "readiness"), ("four", "all")].map(|(app, mode)| {
         let example = documented(mode).replace("my-app", app).replace(", redleader/deploy/named", "");
-        rendered(release, &manifests(app, 1), &example.replace(LIMITS, ""))
+        rendered(release, &manifests(app, 1), &example)
     });
 
     for one in all.iter().flatten() {
-        assert_ne!(one["kind"], "ValidatingAdmissionPolicy", "several apps could not share the component");
         let same = all.iter().flatten().filter(|other| other["kind"] == one["kind"] && name(other) == name(one));
         same.for_each(|other| assert_eq!(one, other));
     }

@@ -113,5 +113,5 @@ fn component_in_mode_label(cluster: &Cluster) {
     cluster.kubectl(&["delete", "-n", &release.name, "deployment/my-app"]);
     app.gone();
     witness.finish().assert_clean("the component on a Lease, by the logs");
-    delete_policy(&release);
+    delete_policy(&release, "my-app");
 }
