@@ -165,7 +165,9 @@ fn values_are_unchanged(cluster: &Cluster) {
     assert_eq!(variable(sidecar, "REDLEADER_KUBE_LEASE"), "some.lease");
     let account = &find(&all, "RoleBinding")["subjects"][0]["name"];
     assert_eq!(account, &deployment["spec"]["template"]["spec"]["serviceAccountName"]);
-    let names: Vec<String> = all.iter().map(name).collect();
+    // The names of admission policies never become a label or a host name.
+    let namespaced = all.iter().filter(|object| object["metadata"]["namespace"].is_string());
+    let names: Vec<String> = namespaced.map(name).collect();
     assert!(names.iter().all(|name| name.len() <= 63), "{names:?}");
     // If nothing is published, there is no Role and no token.
     let none = objects(&["r", "--no-hooks", "--set", "mode=readiness", "--set", APP]);
