@@ -82,7 +82,7 @@ impl LockClient {
         client.flush();
     }
 
-    /// Sets the current attempt; see [`Client::set_live`].
+    /// Sets the current attempt; see `Client::set_live`.
     pub fn set_live(&self, attempt: Option<AttemptId>) {
         let mut client = locked(&self.client);
         client.set_live(self.lock, attempt);

@@ -21,7 +21,7 @@ pub(crate) fn now() -> SystemTime {
     time_of(present, present)
 }
 
-/// Like [`time_of`], but returns seconds since the Unix epoch, for metrics.
+/// Like `time_of`, but returns seconds since the Unix epoch, for metrics.
 #[must_use]
 pub fn seconds_of(moment: Moment, now: Moment) -> f64 {
     time_of(moment, now).duration_since(SystemTime::UNIX_EPOCH).map_or(0.0, |since| since.as_secs_f64())

@@ -71,7 +71,7 @@ impl Requests {
     /// Sends a request, and waits if the queue is full.
     ///
     /// # Errors
-    /// Fails with [`NotTaken::Ended`] if the election has ended.
+    /// Fails if the election has ended.
     pub async fn send(&self, request: Request) -> Result<(), NotTaken> {
         self.check()?;
         self.sender.send((Weak::clone(&self.election), request)).await.map_err(|_| NotTaken::Ended)

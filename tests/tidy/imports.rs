@@ -117,7 +117,9 @@ fn there_are_no_import_cycles() {
 
 #[test]
 fn the_library_does_not_import_from_the_program() {
-    let is_program = |path: &Module| path.starts_with(&["redleader", "program"].map(str::to_owned));
+    // `internals` exports the program's items to `main.rs`, so the library must not import from it either.
+    let modules = ["program", "internals"].map(|name| ["redleader", name].map(str::to_owned));
+    let is_program = |path: &Module| modules.iter().any(|module| path.starts_with(module));
     let mut importing = sources();
     importing.retain(|file| paths_in(file, &module_of(file)).iter().any(is_program));
     let (program, library): (Vec<_>, Vec<_>) = importing.iter().partition(|file| is_program(&module_of(file)));

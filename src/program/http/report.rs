@@ -53,7 +53,7 @@ impl Reporter {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
-    /// The schema version, [`SCHEMA`].
+    /// The schema version, `SCHEMA`.
     pub schema: u32,
     /// The lock's name.
     pub lock: String,

@@ -28,7 +28,7 @@ impl Settings {
     /// Returns the pod's server and namespace, and where they came from.
     ///
     /// # Errors
-    /// Same as [`Cluster::origin`].
+    /// Same as `Cluster::origin`.
     pub fn origin(&self) -> Result<Origin, ConnectError> {
         Ok(self.cluster.origin()?.in_namespace(&self.pod.namespace, "--pod-namespace"))
     }

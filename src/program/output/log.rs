@@ -107,7 +107,7 @@ pub fn print_lines(lines: &Lines) {
     }
 }
 
-/// Waits until all lines are written, or stderr has blocked for [`FLUSH_LIMIT`]. Call this before the process exits.
+/// Waits until all lines are written, or stderr has blocked for `FLUSH_LIMIT`. Call this before the process exits.
 pub fn finish() {
     if let Some(Some(writer)) = WRITER.get() {
         writer.finish(FLUSH_LIMIT);

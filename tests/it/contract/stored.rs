@@ -93,6 +93,12 @@ fn options(identity: &str, nodes: &Servers) -> ReplicaOptions {
     ReplicaOptions::new(LOCK, identity, &nodes.urls())
 }
 
+/// Returns the options of a replica that is not in the recording. All tests share the recorded lock name, so each
+/// needs an identity of its own, or their replicas compete for one instance lock.
+fn newcomer(nodes: &Servers) -> ReplicaOptions {
+    options(&format!("second-{}", nodes[0].port()), nodes)
+}
+
 /// Returns the end of the recorded leadership on the boot clock, in milliseconds.
 fn free_ms(nodes: &Servers) -> u64 {
     let (earliest_us, _) = nodes.free_between(LOCK);
@@ -122,7 +128,7 @@ fn a_held_lock_is_reported_and_respected_until_it_expires() {
     let born = nodes[0].cli(&["HGET", STATE, "born"]).text();
     let free_ms = free_ms(&nodes);
 
-    let replica = options("second", &nodes).start();
+    let replica = newcomer(&nodes).start();
     recording.wait_until_seen_by(&replica);
     let status = redleader(&["status", "--lock", LOCK, "--redis", &nodes[0].url(), "--control=off", "-o=json"], &[]);
     let status: Json = serde_json::from_str(&status.stdout).unwrap();
@@ -147,7 +153,7 @@ fn a_held_lock_is_respected_after_its_key_was_evicted() {
 
     // Both clocks are rounded down to milliseconds.
     let left_ms = recording.state["until"].parse::<i64>().unwrap() - recording.time_ms - 1;
-    recording.assert_succeeded_by(&options("second", &nodes).start(), loaded_ms + u64::try_from(left_ms).unwrap());
+    recording.assert_succeeded_by(&newcomer(&nodes).start(), loaded_ms + u64::try_from(left_ms).unwrap());
 }
 
 #[test]
@@ -158,7 +164,7 @@ fn a_released_lock_is_acquired_with_a_larger_token() {
     recording.load(&nodes[0]);
     let born = nodes[0].cli(&["HGET", STATE, "born"]).text();
 
-    let replica = options("second", &nodes).start();
+    let replica = newcomer(&nodes).start();
     recording.assert_succeeded_by(&replica, 0);
     assert_no_quarantine_or_warning(&replica, &nodes[0], &born);
     for field in recording.state.keys() {
@@ -175,7 +181,7 @@ fn the_token_outlasts_a_restart_of_the_redis_node() {
 
     // The node may have lost a grant, which would last for one TTL.
     let free_ms = boot_ms() + recording.state["ttl"].parse::<u64>().unwrap();
-    recording.assert_succeeded_by(&options("second", &nodes).start(), free_ms);
+    recording.assert_succeeded_by(&newcomer(&nodes).start(), free_ms);
 }
 
 #[test]
@@ -193,7 +199,7 @@ fn a_standby_forwards_to_the_peer_address_of_the_holder() {
 
     let [front, app, peer] = [Port::claim(), Port::claim(), Port::claim()];
     let ports = format!("http:{}={}", front.address(), app.address());
-    let replica = options("second", &nodes).args(["--proxy", &ports, "--peer-address", &peer.address()]).start();
+    let replica = newcomer(&nodes).args(["--proxy", &ports, "--peer-address", &peer.address()]).start();
     recording.wait_until_seen_by(&replica);
 
     let mut client = HttpConnection::connect(&front.address(), SLOW).unwrap();
