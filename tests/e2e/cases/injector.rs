@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use self::installed::{ACCOUNT, INJECTOR, chart, clean, create_account, documented, injects, install, put};
 use crate::bench::{Bench, remove};
+use crate::caller::call;
 use crate::case::{Case, Stage, reduced_in_ci};
 use crate::cases::component::access::{assert_restricted, has_permissions};
 use crate::cases::{component, policies};
@@ -20,7 +21,7 @@ use crate::release::{LONG, Release, dry_run, render};
 use crate::witness::Witness;
 use crate::workload::Workload;
 use test_support::Account;
-use test_support::wait::eventually;
+use test_support::wait::{eventually, wait_until};
 use test_support::{Scale, scale};
 
 pub const CASES: &[Case] = &[
@@ -67,7 +68,14 @@ fn unmodified_chart(cluster: &Cluster) {
     must_succeed("upgrade", helm(cluster, "upgrade", APP, &app_chart, &release.name, &values));
     cluster.kubectl(&["rollout", "status", "-n", &release.name, "deployment/my-app", "--timeout=120s"]);
     cluster.kubectl(&["label", "service", "-n", &release.name, APP, "redleader.dev/route=leader"]);
-    web.run_lifecycle(&release.service_named(APP), &mut witness, || {
+    let service = release.service_named(APP);
+    let leader = web.settle(3);
+    // Until kube-proxy has the new selector, every pod answers, so one answer of the leader would prove nothing.
+    wait_until("the Service reaches only the leader", LONG, || {
+        (0..30).all(|_| call(&service).as_ref() == Some(&leader))
+    });
+
+    web.run_lifecycle(&service, &mut witness, || {
         values.push("image.tag=2".into());
         must_succeed("upgrade", helm(cluster, "upgrade", APP, &app_chart, &release.name, &values));
     });
