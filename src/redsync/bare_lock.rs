@@ -14,8 +14,8 @@ use crate::clock::{self, Moment};
 use crate::util::random;
 use redleader_core::reply::{NodeIndex, Step};
 
-/// A named lock that is not extended automatically. It is not reentrant. Dropping it does not unlock it; use
-/// [`Mutex::guard`] for that.
+/// A named lock that is not reentrant. After [`Mutex::lock`], it is not extended automatically, and dropping it does not
+/// unlock it; [`Mutex::guard`] does both.
 pub struct Mutex {
     pub(super) lock: Lock,
     pub(super) value: Option<String>,

@@ -6,17 +6,13 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use thiserror::Error;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 
-use crate::clock::alarm::Alarm;
 use crate::clock::{self, Moment};
 
-use super::attempt::Lock;
 use super::bare_lock::Mutex;
-use super::connections::WaitUntil;
 use super::error::MutexError;
-use super::votes::Votes;
+use super::extender::{Extender, Loss, ValidityWatch};
 
 /// A lock that is extended in the background until it is released. The extend interval is one second, or a third of the
 /// expiry if that is shorter.
@@ -29,47 +25,21 @@ pub struct LockHolder {
     name: Arc<str>,
     value: String,
     release_sender: oneshot::Sender<ReleaseRequest>,
-    validity: watch::Receiver<Validity>,
+    validity: ValidityWatch,
 }
 
 /// A request to release the lock, which carries the result back.
 type ReleaseRequest = oneshot::Sender<Result<(), MutexError>>;
 
-/// The validity of the lock.
-#[derive(Clone, Copy, Debug)]
-enum Validity {
-    Until(Moment),
-    Lost(Loss),
-}
-
-/// The reason why a held lock was lost.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[non_exhaustive]
-pub enum Loss {
-    /// So many nodes have another value or no key that no extend can succeed.
-    #[error("the lock was lost: it is taken or has expired on too many nodes")]
-    Gone,
-    /// The lock expired before an extend reached a quorum, because nodes failed or were unreachable.
-    #[error("the lock was lost: too few nodes could be extended in time")]
-    Deadline,
-}
-
-/// The longest time between two extends.
-const PERIOD: Duration = Duration::from_secs(1);
-
 impl LockHolder {
     /// Takes over a mutex that was just locked.
-    pub(super) fn keep(mutex: Mutex) -> Result<Self, MutexError> {
-        let (Some(value), Some(until)) = (mutex.value.clone(), mutex.until) else {
-            return Err(MutexError::NotLocked { lock: mutex.name().to_owned() });
-        };
-
-        let (publisher, validity) = watch::channel(Validity::Until(until));
-        let (release_sender, release_receiver) = oneshot::channel();
+    pub(super) fn keep(mutex: &Mutex) -> Result<Self, MutexError> {
+        let (extender, validity) = Extender::of(mutex)?;
         let name = mutex.lock.name.clone();
-        let extender = Extender { lock: mutex.lock, value: value.clone(), until, publisher };
-        let connections = extender.lock.connections.clone();
-        connections.spawn(extender.run(release_receiver));
+        let value = extender.value.clone();
+
+        let (release_sender, release_receiver) = oneshot::channel();
+        mutex.lock.connections.spawn(extend_and_release(extender, release_receiver));
         Ok(Self { name, value, release_sender, validity })
     }
 
@@ -89,10 +59,7 @@ impl LockHolder {
     /// already lost.
     #[must_use]
     pub fn until(&self) -> Option<Moment> {
-        match *self.validity.borrow() {
-            Validity::Until(until) if clock::now() < until => Some(until),
-            Validity::Until(_) | Validity::Lost(_) => None,
-        }
+        self.validity.until().ok()
     }
 
     /// Returns the time left until [`LockHolder::until`], or zero if the lock is lost.
@@ -104,29 +71,14 @@ impl LockHolder {
     /// Returns true if the lock is lost. This reads the boot clock, so it is correct even after a suspend.
     #[must_use]
     pub fn is_lost(&self) -> bool {
-        self.loss().is_some()
-    }
-
-    /// Returns the reason for the loss, or `None` while the lock is valid.
-    fn loss(&self) -> Option<Loss> {
-        match *self.validity.borrow() {
-            Validity::Until(until) if clock::now() < until => None,
-            Validity::Until(_) => Some(Loss::Deadline),
-            Validity::Lost(loss) => Some(loss),
-        }
+        self.validity.until().is_err()
     }
 
     /// Returns a future that resolves when the lock is lost, or immediately if it already is. If the holder is released
     /// or dropped, it resolves with [`Loss::Deadline`]. The future does not borrow the holder, so it can be moved to a
     /// task.
     pub fn lost(&self) -> impl Future<Output = Loss> + Send + 'static {
-        let mut validity = self.validity.clone();
-        async move {
-            match validity.wait_for(|validity| matches!(validity, Validity::Lost(_))).await.map(|validity| *validity) {
-                Ok(Validity::Lost(loss)) => loss,
-                Ok(Validity::Until(_)) | Err(_) => Loss::Deadline,
-            }
-        }
+        self.validity.lost()
     }
 
     /// Runs `work` under the lock, and then releases it. If the lock is lost, `work` is dropped at its next `.await`.
@@ -139,7 +91,7 @@ impl LockHolder {
     pub async fn run<T>(self, work: impl Future<Output = T>) -> Result<T, Loss> {
         // After a pause of the process, this task can run before the extender has reported the loss. The clock is
         // therefore read before each poll of the work.
-        let expired = poll_fn(|_| self.loss().map_or(Poll::Pending, Poll::Ready));
+        let expired = poll_fn(|_| self.validity.until().err().map_or(Poll::Pending, Poll::Ready));
 
         let done = tokio::select! {
             biased;
@@ -183,80 +135,36 @@ impl fmt::Debug for LockHolder {
     }
 }
 
-/// The task behind a holder. Only this task sends requests for the lock, so that no extend is in flight when it
-/// releases.
-struct Extender {
-    lock: Lock,
-    value: String,
-    until: Moment,
-    publisher: watch::Sender<Validity>,
-}
+/// Runs the task behind a holder. Only this task sends requests for the lock, so that no extend follows the release.
+async fn extend_and_release(mut extender: Extender, mut release_receiver: oneshot::Receiver<ReleaseRequest>) {
+    let ended = tokio::select! {
+        biased;
+        ended = &mut release_receiver => ended,
+        // Keep the remaining keys until the work has ended, because they may still block other programs.
+        () = extender.extend_until_lost() => release_receiver.await,
+    };
 
-impl Extender {
-    async fn run(mut self, mut release_receiver: oneshot::Receiver<ReleaseRequest>) {
-        let ended = tokio::select! {
-            biased;
-            ended = &mut release_receiver => ended,
-            loss = self.extend_until_lost() => {
-                self.publisher.send_replace(Validity::Lost(loss));
-                // Keep the remaining keys until the work has ended, because they may still block other programs.
-                release_receiver.await
-            }
-        };
-        match ended {
-            Ok(caller) => {
-                // The key is deleted even if the caller has stopped waiting.
-                let _ = caller.send(self.lock.unlock(&self.value).await);
-            }
-            Err(_) => self.lock.send_release(&self.value),
+    match ended {
+        Ok(caller) => {
+            // The key is deleted even if the caller has stopped waiting.
+            let _ = caller.send(extender.lock.unlock(&extender.value).await);
         }
-    }
-
-    async fn extend_until_lost(&mut self) -> Loss {
-        let period = PERIOD.min(self.lock.options.expiry / 3);
-        let mut next = clock::now() + period;
-        let Ok(mut alarm) = Alarm::at(next.min(self.until)) else { return Loss::Deadline };
-
-        loop {
-            (&mut alarm).await;
-            let now = clock::now();
-            if now >= self.until {
-                return Loss::Deadline;
-            }
-
-            next = now + period;
-            // Waits until the next extend is due, and never beyond the deadline.
-            alarm.set(next.min(self.until));
-            let request = self.lock.request(&self.value, self.lock.extend_step(), period);
-            let votes = tokio::select! {
-                biased;
-                votes = self.lock.connections.ask(&request, WaitUntil::Decided) => votes,
-                () = &mut alarm => continue,
-            };
-
-            if let Some(loss) = self.apply_votes(&votes) {
-                return loss;
-            }
-            alarm.set(next.min(self.until));
-        }
-    }
-
-    fn apply_votes(&mut self, votes: &Votes) -> Option<Loss> {
-        let Some(until) = self.lock.granted_until(votes) else { return votes.is_lost().then_some(Loss::Gone) };
-        self.until = self.until.max(until);
-        self.publisher.send_replace(Validity::Until(self.until));
-        None
+        Err(_) => extender.lock.send_release(&extender.value),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::sync::watch;
+
     use super::*;
+    use crate::redsync::extender::Validity;
 
     /// Runs work that yields once, at which point the lock's deadline becomes `until`. The channel stands in for an
     /// extender that has not run since a pause of the process, which a real one cannot be made to do.
     async fn resume_with_deadline(until: Moment) -> Result<&'static str, Loss> {
         let (publisher, validity) = watch::channel(Validity::Until(clock::now() + Duration::from_secs(3600)));
+        let validity = ValidityWatch(validity);
         let (release_sender, _) = oneshot::channel();
         let holder = LockHolder { name: "job".into(), value: String::new(), release_sender, validity };
 

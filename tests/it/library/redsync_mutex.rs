@@ -319,6 +319,43 @@ fn a_guard_unlocks_on_every_way_out() {
 
 #[test]
 #[ignore = "needs redis-server"]
+fn a_guard_outlasts_the_expiry_and_a_plain_lock_does_not() {
+    let (servers, redsync) = three_nodes();
+    let options = Options::new().expiry(ms(1500)).set_nx_on_extend(true);
+    let mut plain = redsync.mutex("plain").with(options.clone());
+    let mut guarded = redsync.mutex("guarded").with(options);
+    wait(plain.lock()).unwrap();
+    let guard = wait(guarded.guard()).unwrap();
+
+    let value = guard.value().unwrap().to_owned();
+    stays_true("the guard keeps the lock", ms(3500), || {
+        servers.holding("guarded", &value) == 3 && !guard.valid_for().is_zero()
+    });
+    assert_eq!(servers.values("plain"), [None, None, None]);
+
+    // With `set_nx_on_extend`, an extend that followed the release would set the key again.
+    drop(guard);
+    wait_until_free(&servers, "guarded", "dropping the guard deletes the key");
+    stays_true("the extends have ended", ms(1000), || servers.values("guarded") == [None, None, None]);
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_guard_reports_the_loss_of_its_lock() {
+    let (servers, redsync) = three_nodes();
+    let mut mutex = redsync.mutex("job").with(Options::new().expiry(ms(60_000)));
+    let mut guard = wait(mutex.guard()).unwrap();
+
+    for server in servers.iter() {
+        server.cli(&["SET", "job", "theirs"]);
+    }
+    assert_eq!(wait(guard.lost()), Loss::Gone);
+    assert_eq!((guard.until(), guard.valid_for()), (None, ms(0)));
+    wait(guard.extend()).unwrap_err();
+}
+
+#[test]
+#[ignore = "needs redis-server"]
 fn a_mutex_has_no_validity_after_an_unlock_that_timed_out_or_was_cancelled() {
     let (servers, redsync) = three_nodes();
 
