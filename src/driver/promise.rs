@@ -9,7 +9,9 @@ use std::time::Duration;
 pub(crate) enum Source {
     /// `/leader` or its stream, without the parameter `for`.
     UnlimitedRequest,
-    /// `/leader` or its stream, with the parameter `for`.
+    /// `/` on loopback, without the parameter `for`.
+    UnlimitedNameRequest,
+    /// Any of these paths, with the parameter `for`.
     LimitedRequest,
     LeadershipFile,
     /// The dead process whose lock this one has recovered.
@@ -24,7 +26,11 @@ impl Source {
                 "a client read /leader or /leader/stream without ?for=, and was promised the whole validity: add \
                  ?for= with the time that it needs, or ?for=0s for monitoring"
             }
-            Self::LimitedRequest => "a client of /leader or /leader/stream was promised the validity in its ?for=",
+            Self::UnlimitedNameRequest => {
+                "a client on loopback read / without ?for=, and was promised the whole validity: add ?for= with the \
+                 time that it needs, or ?for=0s for monitoring"
+            }
+            Self::LimitedRequest => "a client of /leader, /leader/stream or / was promised the validity in its ?for=",
             Self::LeadershipFile => {
                 "the leadership file promises the whole validity: for a faster handover, use /leader?for= instead"
             }

@@ -6,17 +6,19 @@
 
 use std::future::ready;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::header::ACCEPT;
-use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use axum::routing::get;
 use serde::Serialize;
 use tokio::sync::Semaphore;
 
+use crate::driver::promise::Source;
 use crate::metrics;
 use crate::program::output::log;
 
@@ -47,6 +49,7 @@ pub use report::{Report, Reporter};
 pub use serve::serve;
 
 use endpoints::{read, with_validity};
+use peer::Peer;
 use response::{json, line, respond};
 
 /// Returns the router for `--listen`. These routes are unauthenticated.
@@ -72,28 +75,42 @@ pub fn public(endpoints: Endpoints) -> Router {
         .route("/leader", get(leader))
         .route("/leader/stream", get(stream))
         .route("/routez", read(probe::routed))
-        .route(
-            "/",
-            get(|State(endpoints): State<Arc<Endpoints>>, headers: HeaderMap| ready(root(&endpoints, &headers))),
-        )
+        .route("/", get(|State(endpoints): State<Arc<Endpoints>>, request: Request| ready(root(&endpoints, &request))))
         .fallback(|| ready(line(StatusCode::NOT_FOUND, "no such path")))
         .with_state(Arc::new(endpoints))
 }
 
 /// Serves `/`. Browsers get the status page. Other clients get the leader's name in the format of the legacy
 /// leader-elector sidecar, which an app can compare with its own name.
-fn root(endpoints: &Endpoints, headers: &HeaderMap) -> Response {
+fn root(endpoints: &Endpoints, request: &Request) -> Response {
+    // Java's HttpURLConnection asks for HTML by default, although no browser is behind it.
+    let accept = request.headers().get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
+    if accept.contains("text/html") && !accept.starts_with("text/html, image/gif, image/jpeg") {
+        return page::answer(endpoints);
+    }
+
+    // Only this replica's own app works on the answer, so a client elsewhere must not delay a handover.
+    let Endpoints { reporter, watch, .. } = endpoints;
+    if request.extensions().get::<Peer>() != Some(&Peer::Local) {
+        return leader_name(Report::current(reporter, watch));
+    }
+
+    with_validity(watch, request.uri(), |limit| {
+        let source = if limit == Duration::MAX { Source::UnlimitedNameRequest } else { Source::LimitedRequest };
+        leader_name(Report::promised_by(source, reporter, watch, limit))
+    })
+}
+
+/// Builds the answer of the legacy sidecar, which names this replica only while it leads.
+fn leader_name(report: Report) -> Response {
     #[derive(Serialize)]
     struct Name {
         name: String,
     }
 
-    // Java's HttpURLConnection asks for HTML by default, although no browser is behind it.
-    let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
-    if accept.contains("text/html") && !accept.starts_with("text/html, image/gif, image/jpeg") {
-        return page::answer(endpoints);
-    }
-    json(&Name { name: Report::current(&endpoints.reporter, &endpoints.watch).holder.unwrap_or_default() })
+    // The key of a dead process, or of another with the same identity, promises this replica's app nothing.
+    let holder = report.holder.filter(|holder| report.leading || *holder != report.identity);
+    json(&Name { name: holder.unwrap_or_default() })
 }
 
 /// Serves `/metrics`.

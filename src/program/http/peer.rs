@@ -1,6 +1,7 @@
-//! Authorizes clients of a Unix socket by their peer credentials. Only root and this process's user are allowed.
+//! Classifies the client of a connection. On a Unix socket, only root and this process's user are allowed.
 
 use std::fs::read_to_string;
+use std::net::SocketAddr;
 use std::sync::LazyLock;
 
 use rustix::process::{Pid, geteuid, test_kill_process};
@@ -16,16 +17,23 @@ static UNMAPPED_UID: LazyLock<Option<u32>> = LazyLock::new(|| {
     (!read_to_string("/proc/self/uid_map").is_ok_and(maps_all)).then_some(overflow.unwrap_or(OVERFLOW_UID))
 });
 
-/// The result of authorizing a client.
+/// The kind of client at the other end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Peer {
-    /// Any TCP client, or root or this process's user on a Unix socket.
-    Allowed,
+    /// A TCP client on loopback, or root or this process's user on a Unix socket.
+    Local,
+    /// Any other TCP client.
+    Remote,
     /// Another user on a unix socket.
     OtherUser,
 }
 
 impl Peer {
+    pub(super) fn at(address: SocketAddr) -> Self {
+        // A dual-stack socket reports an IPv4 client with a mapped address.
+        if address.ip().to_canonical().is_loopback() { Self::Local } else { Self::Remote }
+    }
+
     pub(super) fn of(socket: &UnixStream) -> Self {
         let Ok(peer) = socket.peer_cred() else { return Self::OtherUser };
         // The overflow UID could be any user. In that case, rely on the socket file's mode or on the permission to send
@@ -34,7 +42,7 @@ impl Peer {
         let is_file = || socket.local_addr().is_ok_and(|address| address.as_pathname().is_some());
         let is_known = peer.uid() == 0 || peer.uid() == geteuid().as_raw();
         if is_known && (*UNMAPPED_UID != Some(peer.uid()) || is_file() || may_signal()) {
-            Self::Allowed
+            Self::Local
         } else {
             Self::OtherUser
         }

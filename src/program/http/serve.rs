@@ -4,6 +4,7 @@
 use std::convert::Infallible;
 use std::future::{Future, pending};
 use std::io;
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -142,7 +143,7 @@ enum BoundSocket {
 }
 
 enum Accepted {
-    Tcp(TcpStream),
+    Tcp(TcpStream, SocketAddr),
     Unix(UnixStream),
 }
 
@@ -156,7 +157,7 @@ impl BoundSocket {
 
     async fn accept(&self) -> io::Result<Accepted> {
         match self {
-            Self::Tcp(listener) => listener.accept().await.map(|(stream, _)| Accepted::Tcp(stream)),
+            Self::Tcp(listener) => listener.accept().await.map(|(stream, address)| Accepted::Tcp(stream, address)),
             Self::Unix(listener) => listener.accept().await.map(|(stream, _)| Accepted::Unix(stream)),
         }
     }
@@ -164,10 +165,10 @@ impl BoundSocket {
 
 async fn serve_connection(accepted: Accepted, router: Router, activity: Activity, ended: watch::Receiver<()>) {
     match accepted {
-        Accepted::Tcp(socket) => {
+        Accepted::Tcp(socket, address) => {
             // Responses are small and written at once. If this call fails, they are only delayed.
             let _ = socket.set_nodelay(true);
-            serve_on(socket, Peer::Allowed, router, activity, ended).await;
+            serve_on(socket, Peer::at(address), router, activity, ended).await;
         }
         Accepted::Unix(socket) => {
             let peer = Peer::of(&socket);
@@ -188,7 +189,8 @@ pub(super) async fn serve_on<S: AsyncRead + AsyncWrite + Unpin>(
     let io = TokioIo::new(TrackedSocket { socket, activity: activity.clone() });
 
     let router = TowerToHyperService::new(router);
-    let service = service_fn(move |request: Request<Incoming>| {
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(peer);
         let busy = activity.mark_busy();
         let router = router.clone();
         async move {

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use test_support::{LONG, Port, Replica, ReplicaOptions, Servers, TempDir, assert_safe, eventually, let_time_pass};
+use test_support::{
+    Flavour, LONG, Network, Port, Replica, ReplicaOptions, Server, ServerOptions, Servers, TempDir, assert_safe,
+    boot_ms, eventually, let_time_pass,
+};
 
 const TIMERS: [&str; 4] = ["--ttl", "3s", "--node-timeout", "600ms"];
 const WAITING: &str = "waiting for the promised validity";
@@ -76,6 +79,51 @@ fn a_validity_in_a_stream_event_also_delays_the_release() {
 
 #[test]
 #[ignore = "needs redis-server"]
+fn the_classic_answer_that_names_this_replica_delays_the_release() {
+    // Without `for`, the promise is the whole validity, of which an extend interval may have passed.
+    for (path, promised_ms, source) in [("/", 1000, "read / without ?for="), ("/?for=1s", 1000, "in its ?for=")] {
+        let nodes = Servers::start(1);
+        let (leader, standby) = with_standby(&nodes, options(&nodes, "leader"));
+        assert_eq!(report(&standby, path)["name"], "leader");
+
+        leader.wait_for_extend(LONG);
+        let asked = boot_ms();
+        assert_eq!(report(&leader, path)["name"], "leader");
+        leader.term();
+        assert_elected_after(&standby, asked + promised_ms);
+        assert!(leader.wait_for_message(WAITING, 1, LONG).text("reason").contains(source));
+    }
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn the_classic_answer_does_not_name_a_standby_whose_identity_holds_the_lock() {
+    let nodes = Servers::start(1);
+    let leader = options(&nodes, "twin").start();
+    leader.wait_elected(1, LONG);
+    let standby = options(&nodes, "twin").start();
+    eventually("the standby sees the key", LONG, || standby.leader_json()["token"].as_u64());
+    assert_eq!(report(&standby, "/")["name"], "");
+}
+
+#[test]
+#[ignore = "needs root"]
+fn the_classic_answer_promises_nothing_to_a_remote_client_as_root() {
+    let network = Network::start();
+    let options = ServerOptions::new().args(["--bind", "127.0.0.1", &network.ours(), "--protected-mode", "no"]);
+    let node = Server::start(Flavour::Redis70, options);
+    let url = format!("redis://{}:{}", network.ours(), node.port());
+    let leader = ReplicaOptions::new("remote", "leader", &[url]).args(TIMERS).network(&network).start();
+    leader.wait_elected(1, LONG);
+
+    assert_eq!(report(&leader, "/")["name"], "leader");
+    leader.term();
+    leader.wait_for_message("stepped down", 1, LONG);
+    assert!(leader.logged(WAITING).is_empty());
+}
+
+#[test]
+#[ignore = "needs redis-server"]
 fn a_restarted_sidecar_honours_the_validity_that_the_dead_process_reported() {
     let (nodes, port) = (Servers::start(1), Arc::new(Port::claim()));
     let sidecar = options(&nodes, "leader").port(&port);
@@ -99,7 +147,7 @@ fn the_parameter_for_limits_the_validity() {
     leader.wait_elected(1, LONG);
     assert_eq!(report(&leader, "/leader?_=1&for=500ms")["validForMs"], 500);
     assert!((1..=2700).contains(&report(&leader, "/leader?for=1h")["validForMs"].as_u64().unwrap()));
-    for path in ["/leader?for=2", "/leader/stream?for=soon"] {
+    for path in ["/leader?for=2", "/leader/stream?for=soon", "/?for=2"] {
         let response = leader.get(path).unwrap();
         assert!(response.status == 400 && response.body.contains("`for`"), "{path}: {response:?}");
     }
@@ -111,9 +159,11 @@ fn observers_do_not_delay_a_handover() {
     let nodes = Servers::start(1);
     let (leader, _standby) = with_standby(&nodes, options(&nodes, "leader"));
     assert_eq!(report(&leader, "/leader?for=0s")["leading"], true);
-    for path in ["/readyz", "/metrics", "/"] {
+    for path in ["/readyz", "/metrics", "/?for=0s"] {
         assert_eq!(leader.get(path).unwrap().status, 200);
     }
+    let page = leader.connect().unwrap().request("GET", "/", "Accept: text/html\r\n").unwrap();
+    assert_eq!(page.status, 200);
     // With a timeout, the command reads `/leader` on the control socket first.
     let _resign = leader.begin(&["resign", "--timeout", "30s"]);
     let began = leader.wait_for_message("stepping down", 1, LONG).at();
