@@ -16,6 +16,7 @@ use crate::backend::cas::CasNode;
 use crate::backend::lock::{LockId, Locks};
 pub(crate) use crate::backend::redis::node::ClientEvent;
 use crate::backend::redis::node::NodeSettings;
+use crate::backend::redis::node::replication::ReplicationCheck;
 use crate::backend::redis::node::request::{Listen, Requester};
 #[cfg(feature = "program")]
 use crate::backend::redis::node::subscription::callee::ElectionNodes;
@@ -135,6 +136,14 @@ impl Client {
             redis.serve_plain(&mut self.events);
         }
         self.wake();
+    }
+
+    /// Denies a node its vote until it is found without Redis replicas. Must be called before the first poll.
+    pub(crate) fn check_replication(&mut self) {
+        let Backend::Redis(redis) = &mut self.backend else { return };
+        for node in &mut redis.nodes {
+            node.replication = ReplicationCheck::Pending;
+        }
     }
 
     /// Sets the current attempt or leadership of a lock. Queued acquires and extends of other attempts are answered as

@@ -14,7 +14,7 @@ use super::lock;
 use super::repeated::Repeated;
 use super::requests::{Addressed, ElectionId};
 use crate::backend::client::Client;
-use crate::backend::redis::node::NodeSettings;
+use crate::backend::redis::node::{NodeSettings, replication};
 use redleader_core::LockConfig;
 
 /// Capacity of the request queue, which only fills up if the loop hangs.
@@ -57,13 +57,17 @@ impl LoopHandle {
     pub(super) fn start_thread(nodes: Vec<NodeSettings>) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let handle = runtime.handle().clone();
-        let client = {
+        let checks_replication = replication::is_checked(&nodes);
+        let mut client = {
             let _inside = runtime.enter();
-            Mutex::new(Client::new(nodes)?)
+            Client::new(nodes)?
         };
+        if checks_replication {
+            client.check_replication();
+        }
 
         let inputs = Arc::new(Inputs {
-            client,
+            client: Mutex::new(client),
             waiting: Default::default(),
             woken: Default::default(),
             is_unused: Default::default(),

@@ -77,6 +77,14 @@ impl Backend {
         Ok((Self::Lease(Box::new(lease)), timing))
     }
 
+    pub(super) fn allow_replicated_node(&mut self) {
+        match self {
+            Self::Redis(nodes) => nodes.iter_mut().for_each(|node| node.url.may_be_replicated = true),
+            #[cfg(feature = "lease")]
+            Self::Lease(_) => {}
+        }
+    }
+
     pub(super) fn names(&self) -> Vec<String> {
         match self {
             Self::Redis(nodes) => nodes.iter().map(|node| node.url.name()).collect(),

@@ -65,6 +65,7 @@ mod servers {
     mod managed;
     mod node_clocks;
     mod one_node_down;
+    mod replicated_node;
     mod sharing;
     mod startup;
     mod stray_keys;

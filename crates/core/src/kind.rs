@@ -204,6 +204,13 @@ kinds! {
         "INFO shows no master_replid, so an unnoticed failover could lead to two leaders"
         "see --allow-unseen-failover"
         "make INFO show master_replid, or see --allow-unseen-failover in docs/guides/redis.md";
+    /// The only Redis node had Redis replicas when this process started.
+    Replicated "replicated"
+        "the only Redis node is replicated, so a failover can cause two leaders"
+        "use 3 independent Redis nodes or a Lease, or accept the risk with --allow-replicated-node (in Helm, \
+         redis.allowReplicatedNode)"
+        "use 3 independent Redis nodes or a Lease, or accept the risk with --allow-replicated-node (in Helm, \
+         redis.allowReplicatedNode)";
     /// Another address of the list is the same server.
     SameNode "same-node"
         "two addresses lead to the same server"

@@ -11,6 +11,7 @@ mod handshake;
 mod opening;
 pub(crate) mod probe;
 mod publish;
+pub(crate) mod replication;
 pub(crate) mod request;
 mod resolver;
 mod role;
@@ -39,6 +40,7 @@ pub(crate) use dial::Reached;
 pub(crate) use erase::erase;
 use opening::{Opened, Opening};
 use publish::{Publication, Publisher};
+use replication::ReplicationCheck;
 pub(crate) use request::ClientEvent;
 use request::{ErrorDetail, PlainReply, Requester, Tag};
 pub use settings::{NodeSettings, Password, TlsFiles};
@@ -57,6 +59,7 @@ pub(crate) struct Node {
     pub(crate) has_new_connection: bool,
     /// True if plain locks use the node. The connection is then kept even if the node cannot vote in elections.
     pub(crate) serves_plain: bool,
+    pub(crate) replication: ReplicationCheck,
     pub(crate) settings: NodeSettings,
     /// The address of the last successful connect.
     pub(crate) reached: watch::Sender<Option<Reached>>,
@@ -79,6 +82,7 @@ impl Node {
             wants_dial: false,
             has_new_connection: false,
             serves_plain: false,
+            replication: ReplicationCheck::Over,
             reached: watch::Sender::new(None),
             publisher,
             publications,
@@ -126,6 +130,11 @@ impl Node {
 
     /// Handles the timeouts that are due at `now`.
     pub(crate) fn handle_timeout(&mut self, now: Moment, locks: &Locks, events: &mut VecDeque<ClientEvent>) {
+        // Only a handshake repeats the check. It needs no timer, because an election keeps checking its lock.
+        if self.replication.has_failed() && !locks.is_empty() && self.opening.began + self.settings.redial <= now {
+            self.link.refresh(now);
+        }
+
         self.link.handle_timeout(now);
         self.perform_actions(events);
 
@@ -273,16 +282,17 @@ impl Node {
         let (wire, reached, server) = opened?;
 
         // A server that hides its failovers cannot vote in elections, but plain locks can still use it.
-        let unfit = server.hides_failover.then_some(Kind::UnseenFailover);
-        if let Some(kind) = unfit {
-            let failure = Failure::new(kind, "INFO shows no master_replid");
+        let fault = if server.hides_failover {
+            let failure = Failure::new(Kind::UnseenFailover, "INFO shows no master_replid");
             if !self.serves_plain {
                 return Err(failure);
             }
-            self.last_failure = Some(Arc::new(failure));
+            Some(failure)
         } else {
-            self.last_failure = None;
-        }
+            self.replication.examine(&server)
+        };
+        let unfit = fault.as_ref().map(|failure| failure.kind);
+        self.last_failure = fault.map(Arc::new);
 
         let id = self.connections.last().map_or(0, |last| last.id + 1);
         let peer = Peer { run: server.run, replid: server.replid, evicts: server.evicts, unfit, trip: server.trip };

@@ -50,6 +50,8 @@ pub struct NodeUrl {
     is_user_alone: bool,
     /// True if the node may vote even though a failover would be undetectable.
     pub(crate) may_fail_over_unseen: bool,
+    /// True if the node may vote even though it is the only one and has Redis replicas.
+    pub(crate) may_be_replicated: bool,
 }
 
 /// The network address of a node.
@@ -263,6 +265,7 @@ impl NodeUrl {
             is_password_decoded: false,
             is_user_alone: false,
             may_fail_over_unseen: false,
+            may_be_replicated: false,
         }
     }
 

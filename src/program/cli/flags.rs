@@ -80,6 +80,14 @@ pub struct RedisArgs {
     #[arg(long, value_name = "on|off", env = "REDLEADER_ALLOW_UNSEEN_FAILOVER", hide_env_values = true)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
     pub allow_unseen_failover: String,
+    /// Campaign even if the only Redis node has Redis replicas.
+    ///
+    /// If a failover leaves the old primary reachable, as in a network partition, there can be two leaders. By default,
+    /// a replica that finds Redis replicas at its start does not campaign until they are gone. See
+    /// docs/guides/redis.md.
+    #[arg(long, value_name = "on|off", env = "REDLEADER_ALLOW_REPLICATED_NODE", hide_env_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
+    pub allow_replicated_node: String,
     /// The value of REDLEADER_REDIS_PASSWORD.
     #[arg(skip)]
     pub password: Option<OsString>,
@@ -466,14 +474,21 @@ pub struct WorkArgs {
     pub stop_signal: String,
     /// Processes that receive the stop signal: auto, all or program.
     ///
-    /// auto: CMD, the children of a shell, and each process whose parent has exited. All others get it after half of
-    /// `--stop-timeout`, or at once if the lock is lost.
+    /// auto: CMD, and each process whose parent has exited or ignores the signal. All others get it in the last fifth
+    /// of `--stop-timeout`, at most 5s before SIGKILL, or at once if the lock is lost.
     ///
     /// all: CMD and all of its descendants at once.
     ///
     /// program: CMD first, as under the kubelet, and its descendants after CMD has exited.
     #[arg(long, value_name = "TARGET", default_value = "auto", env = "REDLEADER_STOP_TARGET", hide_env_values = true)]
     pub stop_target: String,
+    /// Shorter stop timeout for a CMD that has failed (default: the stop timeout).
+    ///
+    /// It applies after a failed startup or liveness check, unless the probe has a `terminationGracePeriodSeconds`. It
+    /// also applies to a CMD that has closed its proxied ports, and to the processes that outlive CMD.
+    #[arg(long, value_name = "DURATION")]
+    #[arg(env = "REDLEADER_FAILURE_STOP_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
+    pub failure_stop_timeout: Option<String>,
     /// Hook to run after this replica is elected and before CMD starts. If the hook fails, the replica steps down.
     ///
     /// The value is split into arguments with shell quoting rules, but is not run in a shell.

@@ -146,6 +146,11 @@ impl Observation {
         self.nodes.first().filter(|node| BackendKind::of([node.node.as_str()]) == BackendKind::Lease)
     }
 
+    /// Returns the only node if its Redis replicas keep a new replica from campaigning.
+    pub(super) fn replicated_node(&self) -> Option<&NodeState> {
+        self.nodes.iter().find(|node| node.rejection == Some(Kind::Replicated))
+    }
+
     /// Returns the number of votes that a leader needs.
     #[must_use]
     pub(crate) fn quorum(&self) -> usize {

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use crate::backend::lock_client::{Inbox, LockClient};
-use crate::backend::redis::node::{NodeSettings, probe};
+use crate::backend::redis::node::{NodeSettings, probe, replication};
 use crate::backend::redis::script::Scripts;
 use crate::clock::{self, Moment};
 use crate::program::commands::observe::{NodeState, Observation};
@@ -31,6 +31,8 @@ pub(crate) struct LockReader {
     nodes: Vec<Node>,
     /// The time and the per-node results of the last check for rejections.
     rejections: Option<(Moment, Vec<Option<Kind>>)>,
+    /// The time and the result of the last check for Redis replicas.
+    is_replicated: Option<(Moment, bool)>,
 }
 
 /// The client's state for one node.
@@ -56,7 +58,7 @@ impl LockReader {
             None => LockClient::start(target.nodes.iter().map(with_time_to_resend).collect(), &target.lock, false)?,
         };
         let nodes = vec![Node { is_dialled: target.lease.is_some(), ..Node::default() }; target.names().len()];
-        Ok(Self { client, inbox, round: 0, nodes, target, rejections: None })
+        Ok(Self { client, inbox, round: 0, nodes, target, rejections: None, is_replicated: None })
     }
 
     /// Queries all nodes, and waits for the slowest one, but not beyond `limit`.
@@ -87,6 +89,14 @@ impl LockReader {
                 node.rejection = if node.error.is_none() { node.rejection.or(rejection) } else { None };
             }
         }
+
+        // This matters even while there is a leader, because no replica that starts now could succeed it.
+        if replication::is_checked(&self.target.nodes)
+            && seen.nodes[0].error.is_none()
+            && self.is_replicated(self.deadline(limit)).await
+        {
+            seen.nodes[0].rejection = Some(Kind::Replicated);
+        }
         seen
     }
 
@@ -115,6 +125,23 @@ impl LockReader {
         let rejections: Vec<_> = join_all(asked).await.into_iter().map(Result::unwrap_or_default).collect();
         self.rejections = Some((now, rejections.clone()));
         rejections
+    }
+
+    /// Returns true if the only node has Redis replicas, cached for [`REJECTIONS_EVERY`].
+    async fn is_replicated(&mut self, deadline: Moment) -> bool {
+        let now = clock::now();
+        if let Some((at, is_replicated)) = self.is_replicated
+            && now.since(at) < REJECTIONS_EVERY
+        {
+            return is_replicated;
+        }
+
+        // The last poll of `wait` may have no time left, and must not lose the known reason.
+        let known = self.is_replicated.is_some_and(|(_, is_replicated)| is_replicated);
+        let asked = timeout(deadline.since(now), probe::is_replicated(&self.target.nodes[0]));
+        let is_replicated = asked.await.unwrap_or(known);
+        self.is_replicated = Some((now, is_replicated));
+        is_replicated
     }
 
     /// Handles the next input from the nodes. Returns false if none arrives before the deadline.

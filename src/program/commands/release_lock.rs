@@ -47,11 +47,16 @@ fn prove_wrapper_dead(replica: &Replica, pod_uid: Option<&str>) -> io::Result<In
 }
 
 async fn release(
-    target: Target,
+    mut target: Target,
     replica: Replica,
     fingerprint: Option<HostFingerprint>,
     dead_holder: DeadHolder,
 ) -> io::Result<CommandOutput> {
+    // This election never campaigns, and a Redis replica may have attached since the dead wrapper started.
+    for node in &mut target.nodes {
+        node.url.may_be_replicated = true;
+    }
+
     let timing = target.timing.clone();
     // After one TTL the lock has expired anyway.
     let limit = timing.ttl();

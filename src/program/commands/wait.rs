@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::api_server::{Api, ConnectError};
 use crate::clock::{self, Moment};
-use crate::program::commands::observe::Observation;
+use crate::program::commands::observe::{NodeState, Observation};
 use crate::program::commands::query::LockReader;
 use crate::program::commands::{CommandOutput, rbac};
 use crate::program::config::{Output, WaitConfig, WaitFor};
@@ -159,8 +159,11 @@ enum Reason {
 impl Reason {
     fn new(what: WaitFor, PollResult { nodes: seen, missing }: &PollResult) -> Self {
         if what == WaitFor::Leader {
-            let reason = missing.as_ref().map(|missing| missing.reason.clone());
-            return reason.map_or_else(|| Self::NoLeader(seen.no_leader()), Self::Other);
+            let Some(missing) = missing else { return Self::NoLeader(seen.no_leader()) };
+            return Self::Other(match seen.replicated_node().and_then(NodeState::advice) {
+                Some(advice) => format!("{}; {advice}", missing.reason),
+                None => missing.reason.clone(),
+            });
         }
         let errors = seen.nodes.iter().filter_map(|node| Some((node, node.error?)));
         let errors = errors.map(|(node, kind)| format!("; {}: {} ({})", node.node, kind.as_str(), kind.advice()));
@@ -186,7 +189,7 @@ fn text(what: WaitFor, timeout: Duration, seen: &PollResult) -> String {
         let obstacle = seen.missing.as_ref().map(|missing| missing.kind);
         let awaited = if obstacle == Some(Obstacle::NewPodNotReady) { "new leader" } else { condition_name(what) };
         let is_unfinished = matches!(obstacle, Some(Obstacle::NewPodNotReady | Obstacle::Unfinished));
-        let advice = if is_unfinished { SLOW_ROLLOUT } else { "" };
+        let advice = if is_unfinished && seen.nodes.replicated_node().is_none() { SLOW_ROLLOUT } else { "" };
         return format!("no {awaited} within {timeout}: {}{advice}", Reason::new(what, seen));
     }
     match what {

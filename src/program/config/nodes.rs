@@ -70,6 +70,11 @@ impl NodeList {
             urls = urls.into_iter().map(NodeUrl::allow_unseen_failover).collect();
         }
 
+        let may_be_replicated = errors.check("--allow-replicated-node", value::switch(&args.allow_replicated_node));
+        for url in &mut urls {
+            url.may_be_replicated = may_be_replicated.unwrap_or(false);
+        }
+
         Self { flag, urls, username: username.map(str::to_owned), password, tls }
     }
 

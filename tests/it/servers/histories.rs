@@ -19,7 +19,7 @@ fn candidate(identity: &str, nodes: &[String]) -> ReplicaOptions {
 }
 
 /// Starts a server that syncs a new replica without delay.
-fn server(flavour: Flavour) -> Server {
+pub fn server(flavour: Flavour) -> Server {
     Server::start(flavour, ServerOptions::new().args(["--repl-diskless-sync", "no"]))
 }
 
@@ -35,7 +35,7 @@ fn wait_for_info(server: &Server, line: &str) {
 }
 
 /// Makes a server a replica, and waits until it has the data.
-fn follow(replica: &Server, primary: &Server) {
+pub fn follow(replica: &Server, primary: &Server) {
     send(replica, &["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
     wait_for_info(replica, "master_link_status:up");
 }

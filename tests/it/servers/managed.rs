@@ -135,7 +135,9 @@ fn fail_over(timers: Timers, round: u64, scripts_have_info: bool) -> u64 {
         assert_eq!(server.cli(&tenant).text(), "OK");
     }
     let [lost, kept] = [(); 2].map(|()| ProviderProxy::start(&old, scripts_have_info));
-    let replica = |identity: &str, proxy: &ProviderProxy| timers.replica("job", identity, &[proxy.url()]);
+    let replica = |identity: &str, proxy: &ProviderProxy| {
+        timers.replica("job", identity, &[proxy.url()]).args(["--allow-replicated-node"])
+    };
     let first = replica("first", &kept).start();
     first.wait_elected(1, SOON);
     first.term();

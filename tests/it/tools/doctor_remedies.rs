@@ -7,6 +7,9 @@ use serde_json::Value as Json;
 use crate::tools::doctor::{Found, name, server};
 use test_support::{Proxy, SOON, Server, wait_until};
 
+/// Without this flag, `doctor` rejects a sole node that has Redis replicas.
+const ALLOWED: &[&str] = &["--allow-replicated-node"];
+
 fn attach_replica(primary: &Server, count: usize) -> Server {
     let replica = server(&[]);
     replica.cli(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
@@ -25,7 +28,7 @@ fn remedy(finding: &Json) -> &str {
 fn an_address_that_may_fail_over_is_said_to_allow_two_leaders() {
     let primary = server(&[]);
     let _replica = attach_replica(&primary, 1);
-    let found = Found::on(&[primary.url()], &[]);
+    let found = Found::on(&[primary.url()], ALLOWED);
     for finding in [
         found.assert("warning", "replicas", &[&name(&primary)], "replica"),
         found.assert("warning", "few-nodes", &[], "1 Redis node: no failure is tolerated"),
@@ -40,11 +43,11 @@ fn an_address_that_may_fail_over_is_said_to_allow_two_leaders() {
 fn min_replicas_to_write_is_advised_only_for_two_redis_replicas_and_with_its_cost() {
     let primary = server(&[]);
     let _first = attach_replica(&primary, 1);
-    let text = Found::on(&[primary.url()], &[]).text;
+    let text = Found::on(&[primary.url()], ALLOWED).text;
     assert!(!text.contains("min-replicas-to-write"), "{text}");
 
     let _second = attach_replica(&primary, 2);
-    let found = Found::on(&[primary.url()], &[]);
+    let found = Found::on(&[primary.url()], ALLOWED);
     let remedy = remedy(found.assert("warning", "replicas", &[&name(&primary)], "2 Redis replicas"));
     assert!(remedy.contains("min-replicas-to-write 1") && remedy.contains("every application's writes"), "{remedy}");
 }

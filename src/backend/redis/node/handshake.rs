@@ -38,6 +38,10 @@ pub(super) struct Server {
     pub(super) evicts: bool,
     /// True if a failover to a Redis replica would be undetectable.
     pub(super) hides_failover: bool,
+    /// The number of connected Redis replicas.
+    pub(super) redis_replicas: u64,
+    /// True if the server is a promoted Redis replica.
+    pub(super) was_promoted: bool,
     /// Round-trip time of the handshake.
     pub(super) trip: Duration,
 }
@@ -227,6 +231,8 @@ impl Profile {
             polls_identity: info.number("connected_slaves") > 0 || identity.promotion().is_some() || needs_run_id,
             // `run_id` is not enough: a server keeps it when it is demoted, and a proxy may show its own.
             hides_failover: needs_promotions && identity.promotion.is_none(),
+            redis_replicas: info.redis_replicas(),
+            was_promoted: identity.promotion().is_some(),
             identity,
             // Two addresses of one server show the same id. Fall back to `run_id` if it is hidden.
             replid: leading_hex(info.get("master_replid").unwrap_or(run_id), 16).unwrap_or(run),
@@ -315,6 +321,11 @@ impl<'a> Info<'a> {
     pub(crate) fn evicts(&self) -> bool {
         self.get("maxmemory").is_some_and(|limit| limit != "0")
             && self.get("maxmemory_policy").is_some_and(|policy| policy != "noeviction")
+    }
+
+    /// Returns the number of Redis replicas that could be promoted in place of this server, if it is a primary.
+    pub(crate) fn redis_replicas(&self) -> u64 {
+        if self.other_role().is_none() { self.number("connected_slaves") } else { 0 }
     }
 
     /// Returns the role, unless the server is a primary.

@@ -201,6 +201,16 @@ pub(crate) async fn rejection(settings: &NodeSettings, scripts: &Scripts) -> Opt
     if denied.is_empty() { rejections.first().map(|rejection| rejection.kind) } else { Some(Kind::Noperm) }
 }
 
+/// Returns true if a reachable node reports that it has Redis replicas.
+pub(crate) async fn is_replicated(settings: &NodeSettings) -> bool {
+    let Ok(mut wire) = connect(settings).await else { return false };
+    let asked = call(&mut wire, "INFO", &["replication"]);
+    let Ok(reply) = Budget::new(settings.connect_timeout).wait(Kind::Timeout, "INFO", asked).await else {
+        return false;
+    };
+    text("INFO", &reply).is_ok_and(|info| Info(info).redis_replicas() > 0)
+}
+
 /// Queries other uses of the node. Opens a separate connection, because a proxy may disconnect on these commands.
 pub(crate) async fn usage(settings: &NodeSettings, scripts: &Scripts) -> Usage {
     let mut usage = Usage::default();

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::backend::redis::error::Failure;
-use crate::backend::redis::node::NodeSettings;
 use crate::backend::redis::node::probe::{Facts, LockFacts, LockState, Profile};
 use crate::backend::redis::node::usage::Usage;
+use crate::backend::redis::node::{NodeSettings, replication};
 use crate::backend::redis::script::fingerprint;
 use crate::clock::millis;
 use crate::program::commands::doctor::acl::acl;
@@ -57,9 +57,9 @@ fn node_state(node: &ExaminedNode, findings: &[Finding]) -> NodeState {
     let rejection = findings.iter().filter(|finding| finding.nodes.contains(&node.name)).find_map(rejection_of);
     let lock = node.facts.as_ref().ok().and_then(|facts| facts.lock.as_ref());
 
-    // A node that rejects writes still counts for the current leader.
+    // A node that rejects writes, or has Redis replicas, still counts for the current leader.
     let answer = if let Some(lock) = lock
-        && rejection.is_none_or(Kind::refuses_writes)
+        && rejection.is_none_or(|kind| kind.refuses_writes() || kind == Kind::Replicated)
     {
         lock.seen.as_ref().map_err(|failure| failure.kind)
     } else {
@@ -136,6 +136,7 @@ impl NodeCheck<'_> {
         }
 
         self.check_settings(&facts.profile);
+        self.check_replication(&facts.profile);
         if lock.lacks_time && lock.seen.is_ok() {
             self.add(Problem::Time, format!("TIME is unknown, or user {} may not use it", facts.user));
         }
@@ -173,23 +174,36 @@ impl NodeCheck<'_> {
             self.add(Problem::Eviction, format!("maxmemory-policy is {policy}, and maxmemory is set"));
         }
 
-        // Only a primary's Redis replicas can be promoted. INFO has `min_slaves_good_slaves` only if
-        // min-replicas-to-write is set.
-        let replicas = info.number("connected_slaves");
-        if replicas > 0 && info.text("role") == "master" && info.text("min_slaves_good_slaves").is_empty() {
-            let what = format!("it has {}, so it may fail over", count(replicas as usize, "Redis replica"));
-            let mut finding = Finding::at(self.node, Problem::Replicas, what);
-            // An only Redis replica has none of its own after its promotion, and would reject all writes.
-            if replicas >= 2 {
-                finding.remedy += "; min-replicas-to-write 1 limits the overlap, but rejects every application's \
-                                   writes while no Redis replica is connected";
-            }
-            self.findings.push(finding);
-        }
-
         if profile.has_info_in_scripts == Some(false) && !info.text("run_id").is_empty() {
             self.add(Problem::ScriptInfo, "INFO is denied in scripts, but allowed outside of them");
         }
+    }
+
+    /// Reports Redis replicas, which cost a sole node its vote unless the user has accepted them.
+    fn check_replication(&mut self, profile: &Profile) {
+        let info = profile.info();
+        let replicas = info.redis_replicas();
+        if replicas == 0 {
+            return;
+        }
+
+        let what = format!("it has {}, so it may fail over", count(replicas as usize, "Redis replica"));
+        if replication::is_checked(&self.target.nodes) {
+            return self.add_void(Kind::Replicated, what);
+        }
+
+        // INFO has this field only if min-replicas-to-write is set.
+        if !info.text("min_slaves_good_slaves").is_empty() {
+            return;
+        }
+
+        let mut finding = Finding::at(self.node, Problem::Replicas, what);
+        // An only Redis replica has none of its own after its promotion, and would reject all writes.
+        if replicas >= 2 {
+            finding.remedy += "; min-replicas-to-write 1 limits the overlap, but rejects every application's writes \
+                               while no Redis replica is connected";
+        }
+        self.findings.push(finding);
     }
 
     /// Reports requests that a replica would have timed out. The node has no vote only if all of them were late.

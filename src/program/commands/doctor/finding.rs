@@ -47,6 +47,7 @@ macro_rules! problems {
                 match self {
                     Self::Void(Kind::SameNode) => "one server has one vote, since two votes could elect two leaders",
                     Self::Void(Kind::Clock) => "it has no vote, or fencing tokens could decrease after a loss of data",
+                    Self::Void(Kind::Replicated) => "a failover can cause two leaders, so a new replica does not campaign",
                     Self::Void(_) => "no vote from there, so fewer of the other Redis nodes may fail",
                     $(Self::$name => $cost,)*
                 }
@@ -249,7 +250,8 @@ impl Finding {
 
     /// Updates the effect of a lost vote for the case that no quorum remains.
     pub(super) const fn without_quorum(&mut self) {
-        if self.problem.prevents_vote() {
+        // Replicas that started before the Redis replicas attached can still be elected.
+        if self.problem.prevents_vote() && !matches!(self.problem, Problem::Void(Kind::Replicated)) {
             self.cost = "no vote from there, and too few are left: no leader can be elected";
         }
     }
