@@ -337,7 +337,7 @@ fn json_fields_match_the_contract() {
         assert_eq!(fields(node), set(REPORT_NODE.split_whitespace()));
     }
     // The owner value contains a nonce that only the nodes and its replica may know.
-    let owner = servers[0].cli(&["GET", "job"]).text();
+    let owner = servers.values("job").into_iter().flatten().next().expect("a quorum of the nodes has the key");
     let nonce = owner.split_once(':').unwrap().1;
     assert_eq!(nonce.len(), 22);
     assert!(!report.to_string().contains(nonce) && !status.to_string().contains(nonce));
