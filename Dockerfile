@@ -6,6 +6,9 @@
 # The platform is that of the cluster. `make release` builds for amd64 and arm64 without Docker, and supplies
 # its own files in place of the `build` stage.
 FROM rust:1.95-bookworm AS build
+ENV CARGO_TARGET_DIR=/target
+# This embeds the list of crates in the binary. Without it, a vulnerability scan finds no package and always passes.
+RUN cargo install --locked --debug cargo-auditable@0.7.7
 WORKDIR /src
 COPY Cargo.toml Cargo.lock ./
 COPY crates crates
@@ -16,7 +19,7 @@ COPY tests tests
 COPY deploy/fencing deploy/fencing
 COPY src src
 COPY scripts/release/binary scripts/release/binary
-RUN CARGO_TARGET_DIR=/target scripts/release/binary "$(rustc -vV | sed -n 's/^host: //p')" /image/redleader
+RUN AUDITABLE=true scripts/release/binary "$(rustc -vV | sed -n 's/^host: //p')" /image/redleader
 
 FROM scratch
 ARG VERSION=0.17.0

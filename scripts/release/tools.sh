@@ -11,7 +11,7 @@ name=redleader-$version
 
 # Build with the minimum supported Rust version, so that each release verifies it.
 rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1.0/p' Cargo.toml)
-auditable=0.7.7
+auditable=$(sed -n 's/^RUN .* cargo-auditable@//p' Dockerfile)
 cyclonedx=0.5.10
 qemu=10.2.2
 syft=1.44.0

@@ -16,13 +16,16 @@ use test_support::wait::{eventually, let_time_pass};
 use test_support::{TempDir, quoted};
 
 /// The image size limit, in bytes.
-const MAX_SIZE: u64 = 15_000_000;
+const MAX_SIZE: usize = 15_000_000;
+
+/// The name of the ELF section in which scanners look for the crates. scripts/release/try-scan runs a real one.
+const CRATE_LIST: &[u8] = b".dep-v0\0";
 
 pub const CASES: &[Case] = &[
     Case::new(
         "image-contents",
         runs_restricted,
-        "the image is small, and runs with a read-only root, no capability, any user id, and 16 MiB of memory",
+        "the image is small, lists its crates, and runs with a read-only root, no capability, any user id, and 16 MiB",
     ),
     Case::new(
         "image-dist",
@@ -52,7 +55,11 @@ spec:
 "#;
 
 fn runs_restricted(cluster: &Cluster) {
-    let size = std::fs::metadata(cluster.root().join("redleader.tar")).expect("the archive is there").len();
+    let archive = std::fs::read(cluster.root().join("redleader.tar")).expect("the archive is there");
+    let has_crate_list = archive.windows(CRATE_LIST.len()).any(|bytes| bytes == CRATE_LIST);
+    assert!(has_crate_list, "a vulnerability scanner would find no crate in the image");
+
+    let size = archive.len();
     figure("image", &format!("{size} bytes as an archive"));
     assert!(size <= MAX_SIZE, "{size} bytes, more than {MAX_SIZE}");
     cluster.namespace("image");
