@@ -52,7 +52,7 @@ fn the_advice_on_the_default_service_account_names_each_setting_that_needs_a_rol
 fn a_second_singleton_container_gets_its_own_lock_in_a_workload_of_its_own() {
     let mut worker = json!({"name": "worker", "image": "registry.example/worker:1", "command": ["/bin/worker"]});
     let in_one_pod = |worker: &Value| App::new().with_pod(json!({"containers": {"1": worker}}));
-    in_one_pod(&worker).inject(&["--container=app"]).warns(&["container worker", OWN_WORKLOAD, "another image"]);
+    in_one_pod(&worker).is_rejected(&["--container=app"], &["container worker", OWN_WORKLOAD, "another image"]);
     worker["volumeMounts"] = json!([{"name": "data", "mountPath": "/data"}]);
     in_one_pod(&worker).is_rejected(&["--container=app"], &["container worker", OWN_WORKLOAD]);
 

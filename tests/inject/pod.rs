@@ -89,7 +89,7 @@ fn the_pods_select_linux_nodes() {
 fn the_default_container_of_kubectl_is_the_app() {
     let app = App::new().with_pod(json!({"containers": {"1": {"name": "worker", "command": ["/work"]}}}));
     let app = app.with_pod_annotations(json!({"kubectl.kubernetes.io/default-container": "app"}));
-    assert_eq!(app.inject(&[]).container()["args"][0], "/bin/wiki");
+    assert_eq!(app.inject(&["--allow-on-standbys", "worker"]).container()["args"][0], "/bin/wiki");
     let output = app.inject(&["--container", "worker", "--allow-on-standbys", "app"]);
     assert_eq!(output.pod()["containers"][1]["args"], json!(["/work"]));
 }

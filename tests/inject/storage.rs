@@ -71,17 +71,15 @@ fn every_other_container_is_named_with_the_shared_volumes_that_it_can_write() {
     let with = |source: Value| {
         let mut volume = source;
         volume["name"] = "data".into();
-        let others = json!({"initContainers": [{"name": "migrate"}], "volumes": [volume],
-            "containers": {"1": {"name": "cron", "volumeMounts": mounts}}});
-        App::new().with_pod(others).inject(&["--container", "app"])
+        let others = json!({"volumes": [volume], "containers": {"1": {"name": "cron", "volumeMounts": mounts}}});
+        App::new().with_pod(others)
     };
     for source in [json!({"csi": {"driver": "smb"}}), json!({"azureFile": {}}), json!({"ofNextYear": {"a": 1}})] {
-        with(source).warns(&["containers cron (which can write to the shared volume data), migrate,"]);
+        with(source).is_rejected(&["--container=app"], &["container cron", "can write to the shared volume data"]);
     }
     for source in [json!({}), json!({"emptyDir": {}}), json!({"configMap": {}}), json!({"csi": {"readOnly": true}})] {
-        with(source).warns(&["standbys also run the containers cron, migrate,"]);
+        with(source).is_rejected(&["--container=app"], &["container cron", "the leader's app runs: move"]);
     }
-    App::new().inject(&[]).does_not_say("standbys also run");
 }
 
 #[test]

@@ -50,8 +50,7 @@ pub struct InjectArgs {
     /// Access mode of the claims that are not in the input: ReadWriteOnce, ReadWriteMany or ReadOnlyMany.
     #[arg(long, value_name = "MODE")]
     pub access_mode: Option<String>,
-    /// Accept that this other container runs on standbys, although it has a probe or can write to a shared volume. May
-    /// be repeated.
+    /// Accept that this other container or init container runs on standbys too. Each one needs it. May be repeated.
     #[arg(long, value_name = "CONTAINER")]
     pub allow_on_standbys: Vec<String>,
     /// The image's entrypoint, if the container has no `command`. The container's `args` follow it.

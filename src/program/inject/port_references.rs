@@ -1,7 +1,5 @@
 //! Finds the objects and annotations that name a proxied port, whose traffic now goes to another number.
 
-use std::collections::BTreeSet;
-
 use k8s_openapi::api::networking::v1::{Ingress, NetworkPolicy, NetworkPolicySpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
@@ -57,7 +55,7 @@ pub(super) fn redirect_scrapes(
 
 /// Warns of each reference to a proxied port that `inject` has not adapted.
 pub(super) fn warn_of_others(workload: &Workload<'_>, ports: &Ports<'_>, report: &mut Report) {
-    let mut references = Vec::new();
+    let mut references: Vec<(String, Vec<u16>)> = Vec::new();
     let annotated = services(ports).into_iter().chain(workload.all::<Ingress>()).chain([workload.object]);
     let annotated = annotated.map(|object| (&object.metadata, object.title()));
     for (metadata, owner) in annotated.chain([(&workload.pod_metadata, "the pods".to_owned())]) {
@@ -77,12 +75,15 @@ pub(super) fn warn_of_others(workload: &Workload<'_>, ports: &Ports<'_>, report:
     }
 
     for (reference, numbers) in references {
-        let named: Vec<&Proxied> = ports.proxied.iter().filter(|port| numbers.contains(&port.number)).collect();
+        // An object can have several rules, and each needs the proxy port.
+        let count = |port: u16| numbers.iter().filter(|number| **number == port).count();
+        let lacks_proxy_port = |port: &&Proxied| count(port.number) > count(port.proxy_port);
+        let named: Vec<&Proxied> = ports.proxied.iter().filter(lacks_proxy_port).collect();
         if !named.is_empty() {
             report.warn_of_danger(format!(
                 "{reference} names the app's port, but clients now reach the proxy port, so its rule may stop applying \
                  or drop their traffic: if it means the pod's port, add {}",
-                list(named.iter().map(|port| format!("{} alongside {}", port.proxy_port, port.number)))
+                list(named.into_iter().map(Proxied::addition))
             ));
         }
     }
@@ -102,8 +103,8 @@ fn may_name_pod_ports(object: &Object<'_>) -> bool {
 }
 
 /// Returns the numbers that are a whole key or value in an object, or an item of a comma-separated one.
-fn numbers_in(object: &Object<'_>) -> BTreeSet<u16> {
-    let mut found = BTreeSet::new();
+fn numbers_in(object: &Object<'_>) -> Vec<u16> {
+    let mut found = Vec::new();
     mentions(object.raw, &mut |text| {
         found.extend(numbers(text.split(',').map(str::trim)));
         false
@@ -117,30 +118,25 @@ fn numbers<'a>(words: impl Iterator<Item = &'a str>) -> impl Iterator<Item = u16
 
 /// Returns the app's ports that a client's egress rule admits without their proxy ports. Only a rule in the namespace
 /// that selects the pods by label is adapted, because any other would open the proxy port on other hosts too.
-fn blocked_by_egress(
-    workload: &Workload<'_>,
-    ports: &Ports<'_>,
-    policy: &Object<'_>,
-    report: &mut Report,
-) -> BTreeSet<u16> {
+fn blocked_by_egress(workload: &Workload<'_>, ports: &Ports<'_>, policy: &Object<'_>, report: &mut Report) -> Vec<u16> {
     let is_in_namespace = workload.may_be_in(&policy.metadata.namespace);
     let spec: NetworkPolicySpec = match policy.spec() {
         Ok(spec) => spec,
         // The input is already rejected for that.
-        Err(_) if is_in_namespace => return BTreeSet::new(),
+        Err(_) if is_in_namespace => return Vec::new(),
         Err(problem) => {
             report.warn(format!("{} is not checked for the app's ports, because {problem}", policy.title()));
-            return BTreeSet::new();
+            return Vec::new();
         }
     };
 
     // The app's own egress leads elsewhere. A policy for all pods also covers its clients.
     let is_for_all_pods = spec.pod_selector.as_ref().is_none_or(|it| selects(Some(it), &Labels::new()));
     if is_in_namespace && applies(&spec, workload) && !is_for_all_pods {
-        return BTreeSet::new();
+        return Vec::new();
     }
 
-    let mut blocked = BTreeSet::new();
+    let mut blocked = Vec::new();
     for rule in items(&spec.egress) {
         let peers = items(&rule.to);
         let is_by_label = selects_new_pods(peers, workload);

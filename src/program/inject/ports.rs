@@ -36,6 +36,13 @@ pub(super) struct Proxied {
     pub(super) name: String,
 }
 
+impl Proxied {
+    /// Describes what a rule that names the app's port needs, for messages.
+    pub(super) fn addition(&self) -> String {
+        format!("{} alongside {}", self.proxy_port, self.number)
+    }
+}
+
 /// The ports of the new pods.
 pub(super) struct Ports<'a> {
     /// The ports of the Services that lead to the pods.

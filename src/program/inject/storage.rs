@@ -57,7 +57,7 @@ pub(super) fn share(
                 report.reject(workload.object, format!("the {disk} volume {name} fits only one pod: {remedy}"));
             }
             Source::PerPod => per_pod.push(name),
-            Source::HostPath | Source::Nfs | Source::Provided | Source::Other => {}
+            Source::HostPath | Source::Provided | Source::Other => {}
         }
     }
 

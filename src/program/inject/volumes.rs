@@ -20,7 +20,6 @@ pub(super) enum Source<'a> {
     Claim(&'a str),
     ClaimTemplate(Option<&'a PersistentVolumeClaimSpec>),
     HostPath,
-    Nfs,
     /// A block device of this type, which the scheduler or the attacher gives to only one pod.
     Disk(&'static str),
     /// Storage that is created with its pod.
@@ -32,11 +31,6 @@ pub(super) enum Source<'a> {
 }
 
 impl Volume<'_> {
-    /// Returns true if all replicas are known to see the same files.
-    pub(super) fn is_shared(&self) -> bool {
-        matches!(self.source, Source::Claim(_) | Source::ClaimTemplate(_) | Source::HostPath | Source::Nfs)
-    }
-
     /// Returns true unless each replica is known to have its own files.
     pub(super) fn may_be_shared(&self) -> bool {
         !matches!(self.source, Source::PerPod | Source::Provided)
@@ -81,8 +75,6 @@ fn source<'a>(volume: &'a v1::Volume, raw: &Value) -> Source<'a> {
         Source::Claim(&claim.claim_name)
     } else if volume.host_path.is_some() {
         Source::HostPath
-    } else if volume.nfs.is_some() {
-        Source::Nfs
     } else if let Some(disk) = disk_type(volume) {
         Source::Disk(disk)
     } else if volume.empty_dir.is_some() || volume.ephemeral.is_some() || has_only_name {
