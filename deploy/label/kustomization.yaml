@@ -16,13 +16,16 @@ patches:
     patch: |
       - {op: replace, path: /apiVersion, value: apps/v1}
       - {op: replace, path: /kind, value: ReplicaSet}
-  - {path: pod.yaml, target: {kind: Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Job}}
+  - path: pod.yaml
+    target:
+      kind: Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Job
+      annotationSelector: redleader.dev/lock!=none
   - target: {annotationSelector: redleader.dev/workload}
     patch: |
       - {op: replace, path: /apiVersion, value: argoproj.io/v1alpha1}
       - {op: replace, path: /kind, value: Rollout}
       - {op: remove, path: /metadata/annotations/redleader.dev~1workload}
-  - {path: cronjob.yaml, target: {kind: CronJob}}
+  - {path: cronjob.yaml, target: {kind: CronJob, annotationSelector: redleader.dev/lock!=none}}
   # The component's own objects get a hash suffix, so that two apps without `named` do not overwrite each other's.
   - target: {kind: ConfigMap, name: redleader-defaults}
     patch: &hash |
@@ -49,3 +52,34 @@ patches:
   - target: {annotationSelector: redleader.dev/account}
     patch: |
       - {op: remove, path: /metadata/annotations/redleader.dev~1account}
+transformers:
+  # Fails unless one workload has the lock, which a database could otherwise take from its app.
+  # Kustomize counts objects only for the source of a replacement, which cannot select by annotation.
+  # The workloads therefore get a temporary API version, which Kustomize's error quotes.
+  - |
+    apiVersion: builtin
+    kind: PatchTransformer
+    metadata: {name: redleader-mark-workloads}
+    target: {annotationSelector: "redleader.dev/sidecar-in, redleader.dev/lock!=shared"}
+    patch: |
+      - {op: copy, from: /apiVersion, path: /metadata/annotations/redleader.dev~1api-version}
+      - op: replace
+        path: /apiVersion
+        value: redleader.dev/Exactly one workload must get the sidecar. Annotate each other one with redleader.dev/lock=none or shared, as the README in deploy shows
+  - |
+    apiVersion: builtin
+    kind: ReplacementTransformer
+    metadata: {name: redleader-count-workloads}
+    replacements:
+      - source:
+          group: redleader.dev
+          version: Exactly one workload must get the sidecar. Annotate each other one with redleader.dev/lock=none or shared, as the README in deploy shows
+        # A replacement needs a target. This one copies the name onto itself.
+        targets: [{select: {group: redleader.dev}, fieldPaths: [metadata.name]}]
+  - |
+    apiVersion: builtin
+    kind: PatchTransformer
+    metadata: {name: redleader-restore-workloads}
+    target: {annotationSelector: redleader.dev/api-version}
+    patch: |
+      - {op: move, from: /metadata/annotations/redleader.dev~1api-version, path: /apiVersion}

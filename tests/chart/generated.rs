@@ -66,5 +66,5 @@ fn the_files_of_deploy_are_up_to_date() {
             count += 1;
         }
     }
-    assert_eq!(count, 19, "files");
+    assert_eq!(count, 20, "files");
 }

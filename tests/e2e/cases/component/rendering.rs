@@ -11,9 +11,17 @@ use crate::pod::name;
 use crate::release::Release;
 use test_support::TempDir;
 
+/// The annotation for the workloads other than the app's.
+const LOCK: &str = "redleader.dev/lock";
+const ONE_WORKLOAD: &str = "Exactly one workload must get the sidecar";
+
 pub fn check(cluster: &Cluster) {
     let release = Release::new(cluster, "component-rendering", &[]);
     plain_election(&release);
+    for example in ["all", "label", "readiness"].map(documented).into_iter().chain([documented_on_lease("all")]) {
+        only_the_app_gets_the_lock(&release, &example);
+    }
+    each_kind_counts(&release);
     accounts(&release);
     name_prefix(&release);
     several_apps(&release);
@@ -33,12 +41,12 @@ fn find<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
     objects.iter().find(|object| object["kind"] == kind).expect(kind)
 }
 
-/// Returns an app with a Deployment and a CronJob.
+/// Returns an app with a Deployment, and a CronJob that shares its lock.
 fn with_cron_job() -> Vec<Value> {
     let mut all = manifests("my-app", 1);
     let template = all[1]["spec"]["template"].clone();
     all.push(json!({
-        "apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "my-app"},
+        "apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "my-app", "annotations": {LOCK: "shared"}},
         "spec": {"schedule": "0 3 * * *", "jobTemplate": {"spec": {"template": template}}},
     }));
     all
@@ -62,6 +70,53 @@ fn plain_election(release: &Release<'_>) {
         let sidecar = &pod["initContainers"][0];
         assert!(sidecar["name"] == "redleader" && sidecar["readinessProbe"].is_null(), "{sidecar}");
         assert!(!pod.to_string().contains("serviceAccount"), "{pod}");
+    }
+}
+
+/// Checks that a database in `resources` fails the build, until an annotation says whether it shares the lock.
+fn only_the_app_gets_the_lock(release: &Release<'_>, example: &str) {
+    let with_database = |annotations: Value| {
+        let mut all = manifests("my-app", 1);
+        let metadata = json!({"name": "database", "annotations": annotations});
+        let spec = json!({"template": all[1]["spec"]["template"]});
+        all.push(json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec}));
+        all
+    };
+    let sidecar = |all: &[Value], kind: &str| find(all, kind)["spec"]["template"]["spec"]["initContainers"].clone();
+
+    for annotations in [json!({}), json!({LOCK: "misspelt"})] {
+        let output = build(package(), release, "", &with_database(annotations), example);
+        fails_with(&output, &[ONE_WORKLOAD, "redleader.dev/lock=none"]);
+    }
+
+    let given = with_database(json!({LOCK: "none"}));
+    let excluded = rendered(release, &given, example);
+    assert_eq!(find(&excluded, "StatefulSet")["spec"], given[3]["spec"]);
+    assert_eq!(find(&excluded, "Deployment")["apiVersion"], "apps/v1");
+    assert_eq!(sidecar(&excluded, "Deployment")[0]["name"], "redleader");
+
+    let shared = rendered(release, &with_database(json!({LOCK: "shared"})), example);
+    assert_eq!(sidecar(&shared, "StatefulSet"), sidecar(&excluded, "Deployment"));
+}
+
+/// Checks that a workload of any API group gets the sidecar if it is alone, and fails the build alongside another.
+fn each_kind_counts(release: &Release<'_>) {
+    let example = documented("all");
+    let app = manifests("my-app", 1);
+    let pods = json!({"template": app[1]["spec"]["template"]});
+    for (version, kind, spec, annotations) in [
+        ("batch/v1", "Job", &pods, json!({})),
+        ("batch/v1", "CronJob", &json!({"jobTemplate": {"spec": pods}}), json!({})),
+        ("argoproj.io/v1alpha1", "Rollout", &pods, json!({"redleader.dev/sidecar-in": "template"})),
+    ] {
+        let metadata = json!({"name": "my-app", "annotations": annotations});
+        let workload = [json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})];
+
+        let alone = rendered(release, &workload, &example);
+        assert_eq!(find(&alone, kind)["apiVersion"], version);
+        assert!(find(&alone, kind).to_string().contains("initContainers"), "{kind}");
+
+        fails_with(&build(package(), release, "", &[&app[..], &workload].concat(), &example), &[ONE_WORKLOAD]);
     }
 }
 
@@ -91,7 +146,8 @@ fn accounts(release: &Release<'_>) {
         for (_, kind, pod_spec) in POD_SPECS {
             let workload = find(&all, kind);
             assert_eq!(workload.pointer(pod_spec).unwrap()["serviceAccountName"], "my-app");
-            assert_eq!(workload["metadata"]["annotations"].as_object().unwrap().len(), 1, "{workload}");
+            let annotations = workload["metadata"]["annotations"].as_object().unwrap();
+            assert_eq!(annotations.keys().filter(|key| *key != LOCK).count(), 1, "{workload}");
         }
     }
 }
@@ -166,7 +222,7 @@ fn rollouts(release: &Release<'_>, mode: &str) {
     for (name, spec) in [("own", &plain), ("referring", &referring), ("other", &plain)] {
         let mut metadata = json!({"name": name});
         if name != "other" {
-            metadata["annotations"] = json!({"redleader.dev/sidecar-in": "template"});
+            metadata["annotations"] = json!({"redleader.dev/sidecar-in": "template", LOCK: "shared"});
         }
         all.push(json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", "metadata": metadata, "spec": spec}));
     }
