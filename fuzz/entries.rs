@@ -267,7 +267,7 @@ pub fn selector(text: &str) -> Option<Selector> {
 
 /// Parses a Kubernetes `Probe`. A valid one has no time of zero, which would be a busy loop or an instant timeout.
 pub fn probe(json: &str) -> Option<Probe> {
-    let probe = Probe::parse(json, |_| [127, 0, 0, 1].into()).ok()?.probe;
+    let probe = Probe::parse(json, |_| [127, 0, 0, 1].into()).ok()?;
     assert!(!probe.period.is_zero() && !probe.timeout.is_zero() && !probe.start_budget().is_zero(), "{probe:?}");
     Some(probe)
 }

@@ -40,9 +40,9 @@ pub(crate) use check::{Check, CheckError};
 use checker::Checker;
 pub(crate) use failure::Failure;
 use machine::Observation;
-pub(crate) use monitor::AppMonitor;
+pub(crate) use monitor::{AppMonitor, FailedApp};
 pub use probe::Probe;
-pub(crate) use probe::{ParsedProbe, ProbeError};
+pub(crate) use probe::ProbeError;
 pub(crate) use settings::{AppReady, CHECK_OF_COMMAND, ContainerProbes, WatchedApp};
 
 /// Starts all checks that are configured. Must be called inside a tokio runtime.

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use test_support::{
-    HttpConnection, Process, ReplicaOptions, SOON, Servers, TempDir, boot_ms, eventually, figure, stays_true,
-    wait_until,
+    HttpConnection, Process, ReplicaOptions, SOON, Servers, TempDir, boot_ms, eventually, figure, redleader,
+    stays_true, wait_until,
 };
 
 use crate::callers::connect;
@@ -153,6 +153,19 @@ fn a_check_that_cannot_be_run_is_logged_and_stops_no_app() {
     let a = start(UNRELIABLE, replica.args(["--proxy-startup-check", "/login"]), Ports::claim());
     a.sidecar.wait_for_message("liveness check not run", 3, SOON);
     assert!(a.sidecar.leads() && a.sidecar.logged("stepping down").is_empty());
+}
+
+/// A TCP connect in its place would pass for a server that is frozen or not serving.
+#[test]
+fn a_grpc_probe_is_rejected() {
+    for flag in ["--liveness-check", "--readiness-check", "--proxy-startup-check"] {
+        let run = ["run", "--lock=a", "--redis=unix:///absent", "--listen=off", flag, r#"{"grpc":{"port":1}}"#];
+        let output = redleader(&[&run[..], &["--", "true"]].concat(), &[]);
+        assert_eq!(output.code, 64, "{output:?}");
+        for text in [&format!("{flag}: is a grpc probe"), "exec", "tcpSocket"] {
+            assert!(output.stderr.contains(text), "{output:?}");
+        }
+    }
 }
 
 #[test]

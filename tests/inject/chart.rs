@@ -56,7 +56,6 @@ fn cases() -> Vec<Case> {
         case("no probes", with_probes(Value::Null), http, on_a_lease),
         case("TCP probes", with_probes(json!({"tcpSocket": {"port": "app"}, "periodSeconds": 2})), http, on_a_lease),
         case("HTTPS probes", with_probes(https), http, on_a_lease),
-        case("gRPC probes", with_probes(json!({"grpc": {"port": 8080}})), http, on_a_lease),
         case("exec probes", with_probes(exec), http, on_a_lease),
         case("a probe's grace period", App::new().with_container(own_period), "", on_a_lease),
         case("a slow stop", App::new().with_pod(json!({"terminationGracePeriodSeconds": 300})), "", on_a_lease),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use axum::http::header::{ACCEPT, USER_AGENT};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use serde_json::error::Category;
 use thiserror::Error;
@@ -44,15 +45,6 @@ pub struct Probe {
     pub termination_grace: Option<Duration>,
 }
 
-/// The result of parsing a `Probe`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ParsedProbe {
-    /// The probe.
-    pub probe: Probe,
-    /// True if a `grpc` probe has become a TCP connect.
-    pub is_grpc: bool,
-}
-
 /// The error for an invalid `Probe`. It quotes no value, because a header or a command may contain a secret.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
@@ -83,8 +75,14 @@ pub enum ProbeError {
         column: usize,
     },
     /// The probe has no handler or several.
-    #[error("must have exactly one of httpGet, tcpSocket, exec and grpc")]
+    #[error("must have exactly one of httpGet, tcpSocket and exec")]
     Handlers,
+    /// The handler is `grpc`. A TCP connect in its place would pass for a server that is frozen or not serving.
+    #[error(
+        "is a grpc probe, which redleader cannot run: use exec with grpc_health_probe, or tcpSocket to check only that \
+         the port is open"
+    )]
+    Grpc,
     /// A field's value is invalid.
     #[error("{0}")]
     Invalid(&'static str),
@@ -110,24 +108,23 @@ impl Probe {
     /// Parses a Kubernetes `Probe`. `default_host` returns the address of a port for which the probe names no host.
     ///
     /// # Errors
-    /// Fails if the text is no valid `Probe`, or names a port.
-    pub fn parse(json: &str, default_host: impl Fn(u16) -> IpAddr) -> Result<ParsedProbe, ProbeError> {
+    /// Fails if the text is no valid `Probe`, names a port, or has a `grpc` handler.
+    pub fn parse(json: &str, default_host: impl Fn(u16) -> IpAddr) -> Result<Self, ProbeError> {
         if json.len() > MAX_BYTES {
             return Err(ProbeError::TooLong);
         }
         let fields: Fields = serde_json::from_str(json).map_err(|err| json_error(&err))?;
 
-        let is_grpc = fields.grpc.is_some();
         let check = match (fields.http_get, fields.tcp_socket, fields.exec, fields.grpc) {
             (Some(get), None, None, None) => get.check(default_host)?,
             (None, Some(Socket { host, port }), None, None) => connect(host, &port, default_host)?,
             (None, None, Some(Exec { command }), None) => exec(command)?,
-            (None, None, None, Some(Grpc { port, .. })) => connect(None, &port, default_host)?,
+            (None, None, None, Some(_)) => return Err(ProbeError::Grpc),
             _ => return Err(ProbeError::Handlers),
         };
 
         let or_default = |value: Option<u32>, default| value.filter(|value| *value != 0).unwrap_or(default);
-        let probe = Self {
+        Ok(Self {
             check,
             timeout: seconds(or_default(fields.timeout_seconds, DEFAULT_TIMEOUT)),
             period: seconds(or_default(fields.period_seconds, DEFAULT_PERIOD)),
@@ -138,8 +135,7 @@ impl Probe {
                 .termination_grace_period_seconds
                 .filter(|count| *count != 0)
                 .map(Duration::from_secs),
-        };
-        Ok(ParsedProbe { probe, is_grpc })
+        })
     }
 
     /// Returns the time after which the kubelet would kill a container that never passes this probe.
@@ -165,7 +161,7 @@ struct Fields {
     http_get: Option<HttpGet>,
     tcp_socket: Option<Socket>,
     exec: Option<Exec>,
-    grpc: Option<Grpc>,
+    grpc: Option<IgnoredAny>,
     initial_delay_seconds: Option<u32>,
     timeout_seconds: Option<u32>,
     period_seconds: Option<u32>,
@@ -203,14 +199,6 @@ struct Socket {
 #[serde(deny_unknown_fields)]
 struct Exec {
     command: Vec<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Grpc {
-    port: Value,
-    #[serde(rename = "service")]
-    _service: Option<String>,
 }
 
 fn json_error(err: &serde_json::Error) -> ProbeError {
@@ -290,7 +278,7 @@ mod tests {
     use super::*;
 
     fn parse(json: &str) -> Result<Probe, ProbeError> {
-        Probe::parse(json, |_| IpAddr::from([10, 0, 0, 7])).map(|parsed| parsed.probe)
+        Probe::parse(json, |_| IpAddr::from([10, 0, 0, 7]))
     }
 
     #[test]
@@ -325,6 +313,7 @@ mod tests {
         for (json, expected) in [
             ("{}", "exactly one of"),
             (r#"{"exec": {"command": ["S3cr3t"]}, "tcpSocket": {"port": 1}}"#, "exactly one of"),
+            (r#"{"grpc": {"port": 1, "service": "S3cr3t"}}"#, "use exec with grpc_health_probe, or tcpSocket"),
             (r#"{"exec": {"command": []}}"#, "exec.command"),
             (r#"{"exec": {"command": "S3cr3t"}}"#, "wrong type"),
             (r#"{"tcpSocket": {"port": 1}, "periodSeconds": -1}"#, "wrong type"),

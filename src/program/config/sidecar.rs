@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use crate::input::user_text;
-use crate::program::app_health::{AppReady, Check, ContainerProbes, ParsedProbe, Probe};
+use crate::program::app_health::{AppReady, Check, ContainerProbes, Probe, ProbeError};
 use crate::program::cli::RunArgs;
 use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
@@ -12,6 +12,7 @@ use crate::program::config::value;
 
 const REVISION: &str = "--revision";
 const NOT_WITH_COMMAND: &str = "is for a sidecar, because a standby does not run CMD: leave it out";
+const UNSUPPORTED_HANDLER: &str = "must be an httpGet or tcpSocket probe: otherwise use --app-ready";
 const NOT_A_PROBE: &str = "must be a Kubernetes Probe in JSON, such as {\"httpGet\": {\"port\": 8080, \"path\": \
                            \"/ready\"}}; --app-ready takes a URL";
 
@@ -32,11 +33,13 @@ pub(super) fn probes(args: &RunArgs, is_detection_on: bool, errors: &mut ConfigE
             return None;
         }
 
-        let ParsedProbe { probe, is_grpc } = errors.check(flag, Probe::parse(text, |_| Ipv4Addr::LOCALHOST.into()))?;
-        if is_grpc || matches!(probe.check, Check::Exec(_)) {
-            errors.add(flag, ValueError::Invalid("must be an httpGet or tcpSocket probe: otherwise use --app-ready"));
+        match Probe::parse(text, |_| Ipv4Addr::LOCALHOST.into()) {
+            Ok(Probe { check: Check::Exec(_), .. }) | Err(ProbeError::Grpc) => {
+                errors.add(flag, ValueError::Invalid(UNSUPPORTED_HANDLER));
+                None
+            }
+            parsed => errors.check(flag, parsed),
         }
-        Some(probe)
     };
     ContainerProbes {
         startup: read("--app-startup-probe", args.app.app_startup_probe.as_deref()),

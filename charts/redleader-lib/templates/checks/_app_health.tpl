@@ -4,8 +4,22 @@
 {{- define "redleader.internal.checkWrappedProbes" -}}
   {{- range $key := list "livenessProbe" "startupProbe" "readinessProbe" -}}
     {{- if get $.Values.app $key -}}
-      {{- $_ := include "redleader.internal.wrappedProbe" (dict "context" $ "key" $key) -}}
+      {{- $probe := include "redleader.internal.wrappedProbe" (dict "context" $ "key" $key) | fromJson -}}
+      {{- if not (include "redleader.internal.unusedProbeNote" (dict "context" $ "key" $key)) -}}
+        {{- include "redleader.internal.rejectGrpcProbe" (dict "name" (print "app." $key) "probe" $probe) -}}
+      {{- end -}}
     {{- end -}}
+  {{- end -}}
+{{- end -}}
+
+{{/*
+Rejects a `grpc` probe. A TCP connect in its place would pass for a server that is frozen or not serving.
+(dict "name" NAME "probe" PROBE)
+*/}}
+{{- define "redleader.internal.rejectGrpcProbe" -}}
+  {{- if .probe.grpc -}}
+    {{- fail (print .name " is a grpc probe, which redleader cannot run: "
+      "use exec with grpc_health_probe, or tcpSocket to check only that the port is open") -}}
   {{- end -}}
 {{- end -}}
 
@@ -73,6 +87,7 @@ Rejects a liveness, readiness or startup check that cannot work.
       {{- fail (printf "%s must be valid JSON: put double quotes around names and texts" $name) -}}
     {{- end -}}
     {{- $_ := include "redleader.internal.validProbe" (dict "name" $name "probe" $probe "ports" dict) -}}
+    {{- include "redleader.internal.rejectGrpcProbe" (dict "name" $name "probe" $probe) -}}
     {{- if and $probe.exec (not $isWrapped) -}}
       {{- fail (print $name " cannot be an exec probe in a sidecar, because redleader's image contains no other "
         "executable: use httpGet or tcpSocket, or wrap.enabled") -}}

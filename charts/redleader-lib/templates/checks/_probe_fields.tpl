@@ -30,7 +30,7 @@ Validates a probe, and returns it as JSON without null fields. "ports" has the n
     {{- end -}}
   {{- end -}}
   {{- if ne (len $kinds) 1 -}}
-    {{- fail (printf "%s must have exactly one of httpGet, tcpSocket, exec and grpc: set the others to null" .name) -}}
+    {{- fail (printf "%s must have exactly one of httpGet, tcpSocket and exec: set the others to null" .name) -}}
   {{- end -}}
 
   {{- $kind := first $kinds -}}

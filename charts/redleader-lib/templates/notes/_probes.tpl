@@ -79,10 +79,6 @@ Returns a line for each way in which the wrapper runs a probe differently from t
     {{- end -}}
   {{- end -}}
 
-  {{- if .probe.grpc -}}
-    {{- $notes = append $notes (print $name ".grpc only checks that the port accepts connections. "
-      "To check the service, use exec with grpc_health_probe.") -}}
-  {{- end -}}
   {{- if gt (int64 .probe.successThreshold) 1 -}}
     {{- $notes = append $notes (print $name ".successThreshold has no effect: one success is enough.") -}}
   {{- end -}}

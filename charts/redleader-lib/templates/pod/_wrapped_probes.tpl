@@ -46,11 +46,6 @@ Returns one of the app's probes as JSON, with its port name, default host and co
 
   {{- /* With the proxy, the binary's default host is already the pod's address. */ -}}
   {{- if not $values.proxy.enabled -}}
-    {{- /* The binary treats both handlers alike, and only tcpSocket has a host. */ -}}
-    {{- if $probe.grpc -}}
-      {{- $_ := set $probe "tcpSocket" (pick $probe.grpc "port") -}}
-      {{- $_ := unset $probe "grpc" -}}
-    {{- end -}}
     {{- with $handler := or $probe.httpGet $probe.tcpSocket -}}
       {{- $_ := set $handler "host" ($handler.host | default "$(POD_PROBE_IP)") -}}
     {{- end -}}
