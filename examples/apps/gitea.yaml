@@ -21,8 +21,6 @@ wrap:
   enabled: true
   # After a crash or a hang of the app, the pod hands over, and the kubelet starts a fresh container.
   exitOnFailure: true
-  # Only the app's first process gets SIGTERM, as under the kubelet.
-  stopTarget: program
 proxy:
   enabled: true
   startupCheck: /api/healthz

@@ -14,8 +14,6 @@ wrap:
   enabled: true
   # After a crash or a hang of the app, the pod hands over, and the kubelet starts a fresh container.
   exitOnFailure: true
-  # Only the app's first process gets SIGTERM, as under the kubelet.
-  stopTarget: program
 proxy:
   enabled: true
   # Node-RED opens its port before its flows run, so one of your flows has to answer this path: see README.md.

@@ -1,5 +1,7 @@
 //! The stop signal of a wrapped app: its recipients, its time, and the work that survives it.
 
+mod chart_defaults;
+mod failures;
 mod late_processes;
 mod programs;
 mod signal;

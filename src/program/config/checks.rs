@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use crate::input::user_text;
-use crate::program::app_health::{AppReady, CHECK_OF_COMMAND, Check, CheckError, ParsedProbe, Probe, WatchedApp};
+use crate::program::app_health::{AppReady, CHECK_OF_COMMAND, Check, CheckError, Probe, WatchedApp};
 use crate::program::cli::RunArgs;
 use crate::program::config::app;
 use crate::program::config::error::ValueError;
@@ -66,7 +66,10 @@ pub(super) fn watched_app(
     };
 
     // A CMD that stops by itself closes its ports first, and a step-down would interrupt it while it saves its state.
-    let time_to_exit = if has_command { stop_timeout } else { Duration::ZERO };
+    let time_to_exit = match work {
+        Some(work) if has_command => work.stop_timeout_after_failure(stop_timeout),
+        Some(_) | None => Duration::ZERO,
+    };
     WatchedApp {
         ports,
         startup_check: startup.map(with_timeout),
@@ -90,13 +93,7 @@ fn probe(
 ) -> Option<(Probe, Form)> {
     let text = user_text::trim(errors.not_empty(flag, text)?);
     let (probe, form) = if text.starts_with('{') {
-        let ParsedProbe { probe, is_grpc } =
-            errors.check(flag, Probe::parse(text, |port| default_host(proxy, port)))?;
-        if is_grpc {
-            let remedy = "use exec with grpc_health_probe to check the service";
-            errors.warn(format!("{flag}: a grpc probe only checks that the port accepts connections: {remedy}"));
-        }
-        (probe, Form::Json)
+        (errors.check(flag, Probe::parse(text, |port| default_host(proxy, port)))?, Form::Json)
     } else {
         (Probe::plain(errors.check(flag, plain(text, proxy))?), Form::Plain)
     };

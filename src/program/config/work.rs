@@ -50,6 +50,10 @@ impl Work {
         let once = once(args, on_exit, errors);
         let stop_signal = errors.check("--stop-signal", signal(&args.stop_signal));
         let stop_target = errors.check("--stop-target", choice(&args.stop_target, &STOP_TARGET));
+        let failure_stop_timeout = errors.duration("--failure-stop-timeout", args.failure_stop_timeout.as_deref());
+        if failure_stop_timeout.is_some_and(|timeout| timeout < Duration::from_millis(1)) {
+            errors.add("--failure-stop-timeout", ValueError::TooSmall("1ms"));
+        }
 
         warn_of_odd_words("CMD", &args.command, errors);
         let on_elected = hook("--on-elected", args.on_elected.as_deref(), errors);
@@ -65,6 +69,7 @@ impl Work {
             once: once?,
             stop_signal: stop_signal?,
             stop_target: stop_target?,
+            failure_stop_timeout,
             directory: args.directory.clone(),
             search_path: args.search_path.clone(),
         })

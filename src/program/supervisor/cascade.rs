@@ -1,14 +1,12 @@
 //! `--stop-target auto`: sends the stop signal once to each process that no other process will stop.
 //!
-//! A server or an init stops its own children, in its own order, and a second signal would cut their work short. A
-//! shell does not. The watchdog cannot know what a process does with a signal, so it ends by signalling all the others,
-//! except those that have started since and may be a part of the shutdown.
+//! A process that handles the signal stops its own children, in its own order, and a second signal would cut their work
+//! short. A process therefore gets the signal when its parent has exited or ignores it. The watchdog cannot know what a
+//! handler does, so shortly before SIGKILL it signals all the others, except those that have started since and may be a
+//! part of the shutdown.
 
 use std::collections::HashSet;
-use std::ffi::OsStr;
 use std::fs;
-use std::os::unix::ffi::OsStrExt as _;
-use std::path::Path;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, getpid, kill_process};
@@ -21,7 +19,9 @@ use crate::clock::Moment;
 
 /// The interval for finding adopted processes, of which the kernel does not notify a subreaper.
 const POLL_EVERY: Duration = Duration::from_millis(20);
-const SHELLS: [&str; 9] = ["sh", "ash", "bash", "dash", "ksh", "ksh93", "mksh", "yash", "zsh"];
+/// The longest time before SIGKILL at which the remaining processes get the signal. The chart's default stop timeout is
+/// the kubelet's 30 s plus this time.
+const MAX_TIME_FOR_REST: Duration = Duration::from_secs(5);
 
 /// One stop of the child and its descendants.
 #[derive(Debug)]
@@ -88,10 +88,11 @@ impl Cascade {
         }
     }
 
-    /// Returns the time at which every remaining process gets the signal: halfway to `kill_at`, or earlier if the lock
-    /// is about to be lost. Each extend moves `times`.
+    /// Returns the time at which every remaining process gets the signal: shortly before `kill_at`, or earlier if the
+    /// lock is about to be lost. Each extend moves `times`.
     fn reaches_all_at(&self, kill_at: Moment, times: StopTimes) -> Moment {
-        (self.began + kill_at.since(self.began) / 2).min(times.stop_at)
+        let time_for_rest = (kill_at.since(self.began) / 5).min(MAX_TIME_FOR_REST);
+        (kill_at - time_for_rest).min(times.stop_at)
     }
 
     /// Signals every process that is older than the stop and has had no signal from the watchdog, once that is due.
@@ -112,8 +113,7 @@ impl Cascade {
             let reason = if times.stop_at.min(kill_at) <= now {
                 "the leadership ends before --stop-timeout does, so SIGKILL is near"
             } else {
-                "half of the time until SIGKILL is over: if CMD stops them itself, set --stop-target program or raise \
-                 --stop-timeout"
+                "SIGKILL is near: raise --stop-timeout if CMD stops them itself, and otherwise set --stop-target all"
             };
             warn!(pids = pids.join(","), reason, "signalling the remaining processes");
         }
@@ -126,21 +126,32 @@ impl Cascade {
     }
 }
 
-/// Returns false for a process that is known not to stop its children: a shell, or one that ignores the signal.
+/// Returns false for a process that ignores the signal, and therefore cannot stop its children.
 fn may_pass_on(pid: Pid, signal: Signal) -> bool {
-    let directory = Path::new("/proc").join(pid.as_raw_nonzero().to_string());
     // A file that cannot be read belongs to a process that has exited or is hidden, and proves nothing.
-    let status = fs::read(directory.join("status")).unwrap_or_default();
-    let command_line = fs::read(directory.join("cmdline")).unwrap_or_default();
-    let executable = fs::read_link(directory.join("exe")).unwrap_or_default();
-    // Only the first argument tells BusyBox's shell from its other programs.
-    let program = OsStr::from_bytes(command_line.split(|byte| *byte == 0).next().unwrap_or_default());
-    !is_shell(&executable)
-        && !is_shell(Path::new(program))
-        && !is_ignored(&String::from_utf8_lossy(&status), signal.as_raw())
+    let status = fs::read(format!("/proc/{}/status", pid.as_raw_nonzero())).unwrap_or_default();
+    !is_ignored(&String::from_utf8_lossy(&status), signal.as_raw())
 }
 
-fn is_shell(program: &Path) -> bool {
-    // A login shell's name begins with a dash.
-    program.file_name().and_then(OsStr::to_str).is_some_and(|name| SHELLS.contains(&name.trim_start_matches('-')))
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rest_is_signalled_in_the_last_fifth_and_at_most_five_seconds_before_sigkill() {
+        let at = |seconds: u64| Moment::default() + Duration::from_secs(seconds);
+        let cascade = Cascade {
+            signal: Signal::TERM,
+            began: at(100),
+            signalled: HashSet::new(),
+            earlier: HashSet::new(),
+            daemons: Vec::new(),
+            has_reached_all: false,
+        };
+        let extended = StopTimes { stop_at: at(1000), kill_at: at(1001) };
+
+        for (stop_timeout, expected) in [(0, 0), (10, 8), (25, 20), (35, 30), (300, 295)] {
+            assert_eq!(cascade.reaches_all_at(at(100 + stop_timeout), extended), at(100 + expected));
+        }
+    }
 }

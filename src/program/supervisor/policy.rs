@@ -28,6 +28,8 @@ pub struct Work {
     pub stop_signal: Signal,
     /// The processes that receive the stop signal.
     pub stop_target: StopTarget,
+    /// The limit of the stop timeout after a failure of CMD, if there is one.
+    pub failure_stop_timeout: Option<Duration>,
     /// The path of the working directory.
     pub directory: Option<PathBuf>,
     /// The PATH for resolving commands.
@@ -40,6 +42,12 @@ impl Work {
     #[must_use]
     pub const fn ends_with_programs(&self) -> bool {
         !self.command.is_empty() && self.once.keep_for.is_none()
+    }
+
+    /// Returns the part of `stop_timeout` that applies after CMD has failed a check, closed its ports or exited.
+    #[must_use]
+    pub fn stop_timeout_after_failure(&self, stop_timeout: Duration) -> Duration {
+        self.failure_stop_timeout.map_or(stop_timeout, |limit| limit.min(stop_timeout))
     }
 }
 
@@ -73,7 +81,7 @@ pub struct Once {
 /// The processes that receive the stop signal. SIGKILL always goes to all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StopTarget {
-    /// Each process that no other one stops, and halfway to SIGKILL all the others.
+    /// Each process that no other one stops, and shortly before SIGKILL all the others.
     Auto,
     /// The child and all its descendants.
     All,

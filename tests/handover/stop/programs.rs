@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use test_support::{ReplicaOptions, SOON, Servers, TempDir, boot_ms, figure, repository, scale, wait_until};
+use test_support::{ReplicaOptions, SOON, Server, Servers, TempDir, boot_ms, figure, repository, scale, wait_until};
 
 use super::{DEFAULT_TIMERS, FROM_PARENT, SIGNALLING_THE_REST, printed, store, wait_printed, words};
 use crate::callers::at_fixed_rate;
@@ -12,12 +12,14 @@ use crate::pod::{Pod, Template};
 
 /// The app's time between its signal and the save, in which a second signal or a stopped database loses the writes.
 const SAVE_MS: u64 = 300;
+/// The number of jobs that a Celery worker queues when it is ready.
+pub(super) const JOBS: usize = 3;
 
 /// A function that returns the command line of a program that runs the app, for a shared directory and an address.
 type Launcher = fn(&TempDir, &str) -> Vec<String>;
 
 #[derive(Clone, Copy, Debug)]
-enum Start {
+pub(super) enum Start {
     Directly,
     /// From a shell script without `exec`.
     InScript,
@@ -131,13 +133,19 @@ fn loses_no_write(name: &str, launcher: Launcher, start: Start) {
     figure(&format!("stop of {name} ({start:?})"), &text);
 }
 
-fn loses_no_job(start: Start) {
-    const JOBS: usize = 3;
-    let (nodes, broker) = (start_nodes(), Servers::start(1));
-    let (broker, apps) = (&broker[0], repository().join("tests/programs/apps"));
+/// Returns the command line of a Celery worker for `tests/programs/apps/jobs.py`.
+pub(super) fn celery(broker: &Server, start: Start) -> Vec<String> {
+    let apps = repository().join("tests/programs/apps");
     let environment = ["env", &format!("BROKER_URL={}", broker.url()), &format!("PYTHONPATH={}", apps.display())];
     let celery = ["/usr/bin/python3", "-B", "-m", "celery", "--app=jobs", "worker", &format!("--concurrency={JOBS}")];
-    let command = start.command(words(&[&environment[..], &celery, &["--without-mingle"]].concat()));
+    start.command(words(&[&environment[..], &celery, &["--without-mingle"]].concat()))
+}
+
+fn loses_no_job(start: Start) {
+    let nodes = start_nodes();
+    let brokers = Servers::start(1);
+    let broker = &brokers[0];
+    let command = celery(broker, start);
     let pods = pair(Template { protocol: None, ..DEFAULT_TIMERS }, &nodes, |_| command.clone());
     let length = |list| usize::try_from(broker.cli(&["LLEN", list]).int().unwrap()).unwrap();
     for round in 0..handovers() {

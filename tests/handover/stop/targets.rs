@@ -16,9 +16,9 @@ const PARENT: &str = "import os, signal, subprocess, sys; \
     signal.signal(signal.SIGTERM, handlers[sys.argv[1]]); subprocess.call(sys.argv[2:])";
 const HANDLING_PARENT: &[&str] = &["/usr/bin/python3", "-c", PARENT, "handle"];
 const IGNORING_PARENT: &[&str] = &["/usr/bin/python3", "-c", PARENT, "ignore"];
-/// A stop timeout whose half outlasts every wait of a test, and a grace period that suffices on a busy host.
-const NEVER_HALFWAY: &[&str] = &["--stop-timeout", "10m", "--ttl", "6s", "--grace", "2s"];
-/// The extend interval of [`NEVER_HALFWAY`]. A stop that waits for the grace or the stop timeout takes longer.
+/// A stop timeout that outlasts every wait of a test, and a grace period that suffices on a busy host.
+const LONG_STOP: &[&str] = &["--stop-timeout", "10m", "--ttl", "6s", "--grace", "2s"];
+/// The extend interval of [`LONG_STOP`]. A stop that waits for the grace or the stop timeout takes longer.
 const DELAY_MS: u64 = 1500;
 
 /// A leader whose CMD runs the app as its child.
@@ -62,27 +62,27 @@ impl Leader {
     }
 }
 
-/// Without extends, this TTL would have expired before the halfway signal.
+/// Without extends, this TTL would have expired before the last signal.
 #[test]
 #[ignore = "needs Python"]
-fn a_process_without_a_signal_gets_one_halfway_even_with_a_short_ttl() {
+fn a_process_without_a_signal_gets_one_before_sigkill_even_with_a_short_ttl() {
     let leader = Leader::start(&["--stop-timeout", "6s", "--ttl", "2s", "--node-timeout", "400ms"], HANDLING_PARENT, 0);
     let began = boot_ms();
     leader.stop();
     leader.assert_saved_after(FROM_OTHER);
     let signalled = wait_printed(&leader.replica, "signal", 1) - began;
-    assert!(signalled >= 3000, "the app was signalled after {signalled} ms");
+    assert!(signalled >= 4800, "the app was signalled after {signalled} ms");
     assert_eq!(printed(&leader.replica, "handled").len(), 1);
     let warning = leader.replica.wait_for_message(SIGNALLING_THE_REST, 1, SOON);
     assert_eq!(warning.text("level"), "WARN");
     let reason = warning.text("reason");
-    assert!(reason.contains("--stop-target program") && reason.contains("--stop-timeout"), "{reason}");
+    assert!(reason.contains("--stop-target all") && reason.contains("--stop-timeout"), "{reason}");
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_lost_lock_signals_all_processes_at_once() {
-    let leader = Leader::start(NEVER_HALFWAY, HANDLING_PARENT, 0);
+    let leader = Leader::start(LONG_STOP, HANDLING_PARENT, 0);
     leader.partition();
     leader.assert_saved_after(FROM_OTHER);
     leader.replica.wait_for_message("stepped down", 1, SOON);
@@ -92,7 +92,7 @@ fn a_lost_lock_signals_all_processes_at_once() {
 #[test]
 #[ignore = "needs Python"]
 fn a_hung_wrapper_has_all_processes_signalled_at_once() {
-    let leader = Leader::start(NEVER_HALFWAY, HANDLING_PARENT, 0);
+    let leader = Leader::start(LONG_STOP, HANDLING_PARENT, 0);
     leader.replica.stop();
     leader.assert_saved_after(FROM_OTHER);
     leader.assert_no_warning();
@@ -101,7 +101,7 @@ fn a_hung_wrapper_has_all_processes_signalled_at_once() {
 #[test]
 #[ignore = "needs Python"]
 fn a_lock_that_is_lost_during_a_planned_stop_brings_the_signal_forward() {
-    let leader = Leader::start(NEVER_HALFWAY, HANDLING_PARENT, 0);
+    let leader = Leader::start(LONG_STOP, HANDLING_PARENT, 0);
     leader.replica.term();
     wait_printed(&leader.replica, "handled", 1);
     leader.partition();
@@ -113,7 +113,7 @@ fn a_lock_that_is_lost_during_a_planned_stop_brings_the_signal_forward() {
 #[test]
 #[ignore = "needs Python"]
 fn the_child_of_a_process_that_ignores_the_signal_gets_it_at_once() {
-    let leader = Leader::start(NEVER_HALFWAY, IGNORING_PARENT, 0);
+    let leader = Leader::start(LONG_STOP, IGNORING_PARENT, 0);
     leader.stop();
     leader.assert_saved_after(FROM_OTHER);
 }
@@ -122,7 +122,7 @@ fn the_child_of_a_process_that_ignores_the_signal_gets_it_at_once() {
 #[test]
 #[ignore = "needs Python and tini"]
 fn a_process_gets_the_signal_when_its_parent_has_exited() {
-    let leader = Leader::start(NEVER_HALFWAY, &["tini", "--", "sh", "-c", "\"$@\"; exit $?", "sh"], 300);
+    let leader = Leader::start(LONG_STOP, &["tini", "--", "sh", "-c", "\"$@\"; exit $?", "sh"], 300);
     leader.stop();
     leader.assert_saved_after(FROM_PARENT);
 }
@@ -130,7 +130,7 @@ fn a_process_gets_the_signal_when_its_parent_has_exited() {
 #[test]
 #[ignore = "needs Python"]
 fn all_signals_every_process_at_once() {
-    let leader = Leader::start(&[NEVER_HALFWAY, &["--stop-target", "all"]].concat(), HANDLING_PARENT, 0);
+    let leader = Leader::start(&[LONG_STOP, &["--stop-target", "all"]].concat(), HANDLING_PARENT, 0);
     leader.stop();
     leader.assert_saved_after(FROM_OTHER);
     leader.assert_no_warning();
@@ -148,44 +148,48 @@ fn program_signals_no_child_while_cmd_runs() {
 
 #[test]
 #[ignore = "needs Python and tini"]
-fn work_that_outlasts_half_of_the_stop_timeout_needs_program() {
-    let start = |target| Leader::start(&["--stop-timeout", "6s", "--stop-target", target], &["tini", "--"], 4000);
-    let auto = start("auto");
-    auto.stop();
-    wait_printed(&auto.replica, "signal", 2);
-    assert_eq!(printed(&auto.replica, "signal"), [FROM_PARENT, FROM_OTHER]);
-    auto.replica.wait_for_message(SIGNALLING_THE_REST, 1, SOON);
-    drop(auto);
-    let program = start("program");
-    program.stop();
-    program.assert_saved_after(FROM_PARENT);
+fn work_that_outlasts_half_of_the_stop_timeout_gets_one_signal() {
+    let leader = Leader::start(&["--stop-timeout", "10s"], &["tini", "--"], 5500);
+    leader.stop();
+    leader.assert_saved_after(FROM_PARENT);
+    leader.assert_no_warning();
 }
 
-/// The script's pause keeps the kernel from merging its signal with that of the watchdog.
+/// The script's pause keeps the kernel from merging its signal with one of the watchdog.
 #[test]
 #[ignore = "needs Python"]
-fn a_script_that_forwards_the_signal_needs_program() {
-    let script = ["sh", "-c", "trap 'sleep 0.3; kill $!; wait' TERM; \"$@\" & wait", "sh"];
-    let auto = Leader::start(NEVER_HALFWAY, &script, 60_000);
-    auto.stop();
-    wait_printed(&auto.replica, "signal", 2);
-    assert_eq!(printed(&auto.replica, "signal"), [FROM_OTHER, FROM_PARENT]);
-    drop(auto);
-    let program = Leader::start(&["--stop-target", "program"], &script, 300);
-    program.stop();
-    program.assert_saved_after(FROM_PARENT);
-}
-
-/// A shell runs its trap only after its foreground child has exited.
-#[test]
-#[ignore = "needs Python"]
-fn a_script_with_a_trap_stops_without_delay() {
+fn the_app_behind_a_script_that_forwards_the_signal_gets_it_once() {
     for shell in ["sh", "bash"] {
-        let script = [shell, "-c", "trap 'sleep 0.1 && echo cleaned >&2' TERM; \"$@\"; exit $?", shell];
-        let leader = Leader::start(NEVER_HALFWAY, &script, 0);
+        let script = [shell, "-c", "trap 'sleep 0.3; kill $!; wait' TERM; \"$@\" & wait", shell];
+        let leader = Leader::start(LONG_STOP, &script, 300);
+        leader.stop();
+        leader.assert_saved_after(FROM_PARENT);
+        leader.assert_no_warning();
+    }
+}
+
+/// Returns a script whose trap waits for the app, because a shell runs it only after its foreground child has exited.
+fn with_trap(shell: &str) -> [&str; 4] {
+    [shell, "-c", "trap 'sleep 0.1 && echo cleaned >&2' TERM; \"$@\"; exit $?", shell]
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_script_with_a_trap_stops_cleanly_before_sigkill() {
+    let leader = Leader::start(&["--stop-timeout", "10s"], &with_trap("sh"), 0);
+    leader.stop();
+    leader.assert_saved_after(FROM_OTHER);
+    wait_printed(&leader.replica, "cleaned", 1);
+    leader.replica.wait_for_message(SIGNALLING_THE_REST, 1, SOON);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_script_with_a_trap_stops_without_delay_with_all() {
+    for shell in ["sh", "bash"] {
+        let leader = Leader::start(&[LONG_STOP, &["--stop-target", "all"]].concat(), &with_trap(shell), 0);
         let took = leader.stop();
         leader.assert_saved_after(FROM_OTHER);
-        wait_printed(&leader.replica, "cleaned", 1);
         assert!(took < DELAY_MS, "{shell} stopped after {took} ms");
         figure(&format!("stop of a {shell} script with a trap"), &format!("{took} ms"));
     }
@@ -206,7 +210,7 @@ fn mariadbd_safe_stops_cleanly_without_delay() {
         "{options} --ledir=/usr/sbin --user=root --skip-networking --socket={path}/socket --pid-file={path}/pid \
          --log-error={path}/server.log"
     );
-    let replica = ReplicaOptions::new(&lock(), "a", &nodes.urls()).args(NEVER_HALFWAY.iter().copied());
+    let replica = ReplicaOptions::new(&lock(), "a", &nodes.urls()).args(LONG_STOP.iter().copied());
     let script = installed("mariadbd-safe/mariadbd-safe");
     let replica = replica.child([script.to_str().unwrap()]).child(options.split(' ')).start();
     let log = || std::fs::read_to_string(directory.join("server.log")).unwrap_or_default();

@@ -25,7 +25,7 @@ const CHECK_EVERY: Duration = Duration::from_millis(100);
 impl Wrapper {
     /// Returns the time that processes get to exit after a child has left them behind.
     pub(super) fn leftover_timeout(&self, role: Role) -> Duration {
-        let stop_timeout = self.plan.stop_plan.stop_timeout();
+        let stop_timeout = self.plan.work.stop_timeout_after_failure(self.plan.stop_plan.stop_timeout());
         let ends_container = role == Role::Main && self.plan.work.on_exit == OnExit::HandOver;
         if ends_container { stop_timeout.min(LEFTOVER_TIMEOUT) } else { stop_timeout }
     }

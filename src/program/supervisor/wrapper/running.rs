@@ -13,6 +13,7 @@ use tracing::{debug, error, info, warn};
 
 use super::{ChildOutcome, LeadershipPhase, MAX_PAUSE, PAUSE, Role, Wrapper};
 use crate::clock::{self, Moment, millis};
+use crate::program::app_health::FailedApp;
 use crate::program::output::exit::ExitCode;
 use crate::program::supervisor::cgroup::Cgroup;
 use crate::program::supervisor::child::SupervisedChild;
@@ -222,8 +223,11 @@ impl Wrapper {
         // An app that has failed a check would not answer its requests anyway.
         let failed = self.health.failure_in(token);
         let is_draining = failed.is_none() && self.gate.as_ref().is_some_and(|gate| !gate.is_drained());
-        let termination_grace = failed.and_then(|failed| failed.termination_grace);
-        let stop_timeout = termination_grace.map_or(plan.stop_timeout(), |grace| grace.min(plan.stop_timeout()));
+        let stop_timeout = match failed {
+            None => plan.stop_timeout(),
+            Some(FailedApp { termination_grace: Some(grace), .. }) => grace.min(plan.stop_timeout()),
+            Some(_) => self.plan.work.stop_timeout_after_failure(plan.stop_timeout()),
+        };
         let kill_at = match phase {
             LeadershipPhase::Leading { .. } => None,
             LeadershipPhase::SteppingDown { .. } if role == Role::OnSteppedDown => None,
@@ -275,7 +279,7 @@ impl Wrapper {
                 end.status = Some(*status);
                 info!(token, program, code = status.code(), elapsed_ms, is_told = end.was_stopped, "program ended");
                 if role == Role::Main && end.was_stopped && *status == Status::Signal(SIGKILL as i32) {
-                    let reason = "it had not exited within --stop-timeout, a failed probe's \
+                    let reason = "it had not exited within --stop-timeout, --failure-stop-timeout, a failed probe's \
                                   terminationGracePeriodSeconds, or half of --grace after a lost lock";
                     warn!(token, program, reason, "program killed");
                 }
