@@ -49,6 +49,9 @@ redis:
     existingSecret: ""
     # Also use `tls.crt` and `tls.key` from that Secret, for Redis nodes that require a client certificate.
     clientCertificate: false
+  # Campaign even if the only Redis node has Redis replicas, as most managed services do. A failover during a network
+  # partition can then cause two leaders: see docs/guides/redis.md.
+  allowReplicatedNode: false
 
 # The lock's TTL, which is how long a crashed leader blocks the other replicas. The other timings are derived from it.
 # Defaults to 8s, or 15s on a Lease.

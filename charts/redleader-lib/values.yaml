@@ -53,6 +53,7 @@ redis:
   existingSecret: ""
   existingSecretKey: password
   tls: {enabled: false, existingSecret: "", clientCertificate: false}
+  allowReplicatedNode: false
 # Only the redleader chart bundles Redis nodes. With this library, set `redis.addresses`.
 nodes: {enabled: null, count: 3, existingSecret: ""}
 lease: {enabled: null, name: ""}
@@ -65,7 +66,7 @@ quarantine: ""
 connectTimeout: ""
 maxFailedExtends: 0
 handoverDelay: ""
-stopTimeout: 10s
+stopTimeout: ""
 terminationGracePeriodSeconds: null
 publish: {label: false, condition: false, lease: "", events: false, deletionCost: null}
 rbac: {create: true, rules: []}

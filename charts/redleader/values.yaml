@@ -100,7 +100,7 @@ proxy:
   # Maximum number of connections that each replica's proxy accepts. Defaults to 10000.
   maxConnections: null
   # Time for which a handover waits for requests in flight. The app gets its whole `stopTimeout` afterwards, and with
-  # `wrap.enabled` its open requests continue meanwhile. Defaults to `stopTimeout`.
+  # `wrap.enabled` its open requests continue meanwhile. Defaults to `stopTimeout` if you set that, and otherwise to 10s.
   drainTimeout: ""
   # Hold requests after each election and each restart of the app until this check passes: a path on the first proxied
   # port, such as `/healthz`, any form of `appReady.check`, or a Kubernetes probe as JSON. A leader steps down if it does
@@ -181,7 +181,8 @@ wrap:
   # The signal that stops the command. Defaults to `TERM`.
   stopSignal: ""
   # The processes that get that signal: `program` (only the command, as under the kubelet), `all`, or `auto`, which also
-  # signals the children of a shell, and all others after half of `stopTimeout`. Defaults to `auto`.
+  # signals each process whose parent has exited or ignores the signal, and all others shortly before SIGKILL. Defaults
+  # to `auto`.
   stopTarget: ""
   # A command that runs when a replica is elected, before `app.command` starts.
   onElected: ""
@@ -221,6 +222,9 @@ redis:
     existingSecret: ""
     # Also use `tls.crt` and `tls.key` from that Secret, for Redis nodes that require a client certificate.
     clientCertificate: false
+  # Campaign even if the only Redis node has Redis replicas, as most managed services do. A failover during a network
+  # partition can then cause two leaders: see docs/guides/redis.md.
+  allowReplicatedNode: false
 
 # Confirms that all replicas are stopped. Set it for a single upgrade that changes the lock name, `lease.enabled`, or
 # more than one Redis node.
@@ -386,8 +390,9 @@ pdb:
 handoverDelay: ""
 # Time after which redleader kills an app under `wrap.enabled` that has not stopped. It does not limit a sidecar's app,
 # which leads until it exits or `terminationGracePeriodSeconds` ends: see docs/guides/operations.md#apps-that-stop-slowly.
-# It also counts towards that period's minimum, and is the default of `proxy.drainTimeout`.
-stopTimeout: 10s
+# With `wrap.enabled`, it defaults to what that period leaves if you set one, and otherwise to 35s: see
+# docs/reference/chart.md#stop-timeout. A sidecar's default is 10s.
+stopTimeout: ""
 # The pod's termination grace period. The chart checks that it covers drain (5 s), stopTimeout or handoverDelay, and the
 # election's shutdown. Defaults to that minimum, but at least 30, or 40 on a Lease. With `proxy.enabled` it must cover
 # two drain timeouts too, and the default also covers the start of the successor's app.

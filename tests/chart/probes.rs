@@ -59,7 +59,7 @@ pub(crate) fn variable(manifest: &str, name: &str) -> Value {
 fn probes_become_checks_on_the_own_ports_of_the_app() {
     let values = json!({"wrap": {"stopTarget": "program"}, "app": {
         "livenessProbe": {"httpGet": {"port": "app", "path": "/$(A)"}, "exec": null},
-        "startupProbe": {"grpc": {"port": "db"}, "failureThreshold": 600},
+        "startupProbe": {"tcpSocket": {"port": "db"}, "failureThreshold": 600},
     }});
     for chart in [MAIN, OWN] {
         let direct = render(chart, &[&values]).unwrap();
@@ -74,9 +74,10 @@ fn probes_become_checks_on_the_own_ports_of_the_app() {
 
         let proxied = render(chart, &[&values, &proxy()]).unwrap();
         assert_eq!(variable(&proxied, LIVENESS), json!({"httpGet": {"port": 8080, "path": "/$$(A)"}}));
-        assert_eq!(variable(&proxied, STARTUP), json!({"grpc": {"port": 5432}, "failureThreshold": 600}));
+        assert_eq!(variable(&proxied, STARTUP), json!({"tcpSocket": {"port": 5432}, "failureThreshold": 600}));
         // The start budget of 100 minutes does not count.
-        assert!(proxied.contains("terminationGracePeriodSeconds: 119\n"), "{proxied}");
+        let period = if chart == MAIN { 169 } else { 119 };
+        assert!(proxied.contains(&format!("terminationGracePeriodSeconds: {period}\n")), "{proxied}");
         for field in ["startupProbe:", "livenessProbe:", "readinessProbe:", "lifecycle:"] {
             assert_eq!(proxied.matches(field).count(), 1, "{chart}: {field}");
         }
@@ -168,6 +169,32 @@ fn invalid_probes_are_rejected_with_their_field() {
 
 #[test]
 #[ignore = "needs Helm"]
+fn a_grpc_probe_is_rejected_if_redleader_would_run_it() {
+    let grpc = json!({"grpc": {"port": 8080}});
+    let probe = |key: &str| json!({"app": {key: grpc}});
+    let sidecar = json!({"wrap": {"enabled": false}});
+    let check = json!({"proxy": {"enabled": true, "startupCheck": grpc.to_string()}});
+    for chart in [MAIN, OWN] {
+        for (values, name) in [
+            (&[&probe("livenessProbe")][..], "app.livenessProbe"),
+            (&[&probe("readinessProbe"), &proxy()], "app.readinessProbe"),
+            (&[&probe("startupProbe")], "app.startupProbe"),
+            (&[&env(LIVENESS, &grpc.to_string())], LIVENESS),
+            (&[&sidecar, &check], "proxy.startupCheck"),
+        ] {
+            let err = render(chart, values).expect_err(name);
+            let words = [&format!("{name} is a grpc probe"), "exec", "tcpSocket"];
+            assert!(words.iter().all(|word| err.contains(word)), "{err}");
+        }
+
+        // The kubelet runs the first probe, and the second is replaced.
+        render(chart, &[&sidecar, &probe("livenessProbe")]).unwrap();
+        render(chart, &[&probe("livenessProbe"), &env(LIVENESS, "file:/a")]).unwrap();
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
 fn checks_that_cannot_work_are_rejected() {
     let sidecar = json!({"wrap": {"enabled": false}});
     let target = |target: &str| json!({"wrap": {"stopTarget": target}});
@@ -205,7 +232,7 @@ fn each_recipe_has_a_liveness_check_and_stops_like_a_pod() {
     for recipe in recipes {
         let output = helm().args(["template", "r", MAIN, "-f"]).arg(&recipe).output().unwrap();
         let manifest = String::from_utf8_lossy(&output.stdout);
-        assert_eq!(variable(&manifest, "REDLEADER_STOP_TARGET"), "program", "{}: {output:?}", recipe.display());
+        assert_eq!(variable(&manifest, "REDLEADER_STOP_TIMEOUT"), "35s", "{}: {output:?}", recipe.display());
         assert_eq!(variable(&manifest, EXIT_ON_FAILURE), "on", "{}", recipe.display());
         assert!(variable(&manifest, LIVENESS)["httpGet"]["port"].is_u64(), "{}", recipe.display());
     }

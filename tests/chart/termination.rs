@@ -1,6 +1,9 @@
-//! Checks the termination grace period. These tests need Helm, but no cluster.
+//! Checks the termination grace period and the stop timeout. These tests need Helm, but no cluster.
 
-use crate::compatibility::{MAIN, render_lines};
+use serde_json::{Value, json};
+
+use crate::compatibility::{MAIN, OWN, render_lines};
+use crate::probes::{env, render, variable};
 use crate::rejections::{APP, WRAP};
 use test_support::scale;
 
@@ -59,6 +62,10 @@ fn the_period_covers_the_drain_the_apps_stop_and_the_elections_shutdown() {
             let seconds = needed.div_ceil(1000);
             assert_eq!(default, seconds.max(30) * 1000, "{words:?}");
 
+            // A derived stop timeout would shrink with the period.
+            let derived = if *app == WRAP && !number.contains("stopTimeout") { "stopTimeout=35s" } else { "" };
+            let words = [&words[..], &["--set", derived]].concat();
+
             // The required number is accepted, and one less is rejected.
             let given = |seconds: u64| format!("terminationGracePeriodSeconds={seconds}");
             let (enough, short) = (given(seconds), given(seconds - 1));
@@ -67,5 +74,64 @@ fn the_period_covers_the_drain_the_apps_stop_and_the_elections_shutdown() {
             assert!(needed <= given && given - needed < 1000, "{words:?}: {needed} of {given} ms");
             termination_times(&[&words[..], &["--set", &short]].concat()).expect_err("one second less is rejected");
         }
+    }
+}
+
+/// Returns the stop timeout, the one after a failure, the drain timeout and the period of a wrapped app.
+fn stop_times(chart: &str, values: &[&Value]) -> Value {
+    let manifest = render(chart, values).unwrap();
+    let [stop, failure, drain] = ["STOP_TIMEOUT", "FAILURE_STOP_TIMEOUT", "PROXY_DRAIN_TIMEOUT"]
+        .map(|name| variable(&manifest, &format!("REDLEADER_{name}")));
+    let period = manifest.lines().find_map(|line| line.trim().strip_prefix("terminationGracePeriodSeconds: "));
+    json!([stop, failure, drain, period.unwrap().parse::<u64>().unwrap()])
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn a_wrapped_app_gets_the_time_that_a_given_period_leaves() {
+    let period = |seconds: u64| json!({"terminationGracePeriodSeconds": seconds});
+    let proxy = json!({"proxy": {"enabled": true}});
+    let drain = json!({"proxy": {"enabled": true, "drainTimeout": "20s"}});
+    for chart in [MAIN, OWN] {
+        for (values, expected) in [
+            (&[&period(300)][..], json!(["284s", "10s", null, 300])),
+            (&[&period(300), &json!({"handoverDelay": "20s"})], json!(["284s", "10s", null, 300])),
+            (&[&period(26)], json!(["10s", "10s", null, 26])),
+            (&[&period(100_000)], json!(["86400s", "10s", null, 100_000])),
+            (&[&period(300), &proxy], json!(["100s", "10s", "10s", 300])),
+            (&[&period(300), &drain], json!(["90s", "10s", "20s", 300])),
+            (&[&period(169), &proxy], json!(["35s", "10s", "10s", 169])),
+            (&[&period(46), &proxy], json!(["10s", "10s", "10s", 46])),
+        ] {
+            assert_eq!(stop_times(chart, values), expected, "{chart}: {values:?}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn without_a_period_only_the_main_chart_raises_the_stop_timeout() {
+    let proxy = json!({"proxy": {"enabled": true}});
+    assert_eq!(stop_times(MAIN, &[]), json!(["35s", "10s", null, 51]));
+    assert_eq!(stop_times(MAIN, &[&proxy]), json!(["35s", "10s", "10s", 169]));
+    assert_eq!(stop_times(OWN, &[]), json!(["10s", "10s", null, 30]));
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn nothing_is_derived_for_an_explicit_stop_timeout_or_a_sidecar() {
+    let given = json!({"terminationGracePeriodSeconds": 300, "proxy": {"enabled": true}});
+    for (values, stop_timeout) in [
+        (json!({"stopTimeout": "20s"}), "20s"),
+        (env("REDLEADER_STOP_TIMEOUT", "20s"), "20s"),
+        (json!({"wrap": {"enabled": false}}), "10s"),
+    ] {
+        assert_eq!(stop_times(MAIN, &[&given, &values]), json!([stop_timeout, null, null, 300]), "{values}");
+    }
+
+    // `--reuse-values` keeps the default of 0.16.0, which looks explicit until it is cleared.
+    let reused = json!({"stopTimeout": "10s"});
+    for cleared in [json!({"stopTimeout": ""}), json!({"stopTimeout": null})] {
+        assert_eq!(stop_times(MAIN, &[&reused, &cleared]), json!(["35s", "10s", null, 51]));
     }
 }

@@ -39,6 +39,7 @@ const ON_REDIS: &[Setting] = &[
     ("publish.lease=mirror", "KUBE_LEASE", "mirror"),
     ("quarantine=40s", "QUARANTINE", "40s"),
     ("redis.addresses={a:1}", "REDIS", "redis://a:1"),
+    ("redis.allowReplicatedNode=true", "ALLOW_REPLICATED_NODE", "true"),
     ("redis.username=me", "REDIS_USERNAME", "me"),
     ("renewEvery=1s", "RENEW_EVERY", "1s"),
     ("stopTimeout=12s", "STOP_TIMEOUT", "12s"),

@@ -144,8 +144,8 @@ const GRACE_PERIODS: &[(&str, u64)] = &[
     ("proxy.routingDelay=30s", 46 + 25),
     ("proxy.drainTimeout=1s", 46 - 2 * 9),
     ("proxy.startupCheck=/ready,appReady.grace=2m", 46 + 120),
-    // The successor's stop timeout, two hook timeouts and the app's start.
-    (WRAP, 46 + 10 + 3 + 60),
+    // The longer stop timeout, that of the successor, two hook timeouts and the app's start.
+    (WRAP, 46 + 25 + 35 + 3 + 60),
     // The user's own period may be shorter than the default.
     ("wrap.enabled=true,app.command={/app},admissionPolicy.enabled=true,terminationGracePeriodSeconds=46", 46),
 ];

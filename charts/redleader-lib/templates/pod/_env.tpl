@@ -29,6 +29,7 @@
     "GRACE" (include "redleader.internal.grace" .context)
     "HANDOVER_DELAY" (include "redleader.internal.handoverDelay" .context)
     "STOP_TIMEOUT" $values.stopTimeout
+    "FAILURE_STOP_TIMEOUT" $values.failureStopTimeout
     "MAX_FAILED_EXTENDS" $values.maxFailedExtends
     "LISTEN" $values.listen
     "LOG_LEVEL" $values.logLevel

@@ -1,4 +1,56 @@
-{{/* The pod's termination grace period. */}}
+{{/* The pod's termination grace period, and the stop timeout that follows from it. */}}
+
+{{/*
+Sets the default of `stopTimeout`, in a context whose other values are complete. "period" is the user's termination
+grace period, or nil. (dict "context" CONTEXT "period" SECONDS)
+*/}}
+{{- define "redleader.internal.deriveStopTimeout" -}}
+  {{- $values := .context.Values -}}
+  {{- $binaryDefault := 10 -}}
+  {{- $seconds := $binaryDefault -}}
+
+  {{- $hasVariable := false -}}
+  {{- range concat ($values.extraEnv | default list) ($values.app.env | default list) -}}
+    {{- $hasVariable = or $hasVariable (eq (toString .name) "REDLEADER_STOP_TIMEOUT") -}}
+  {{- end -}}
+
+  {{- if and $values.wrap.enabled (not $hasVariable) -}}
+    {{- /* Both would default to the stop timeout, but clients wait during a drain and while a failed app stops. */ -}}
+    {{- $short := printf "%ds" $binaryDefault -}}
+    {{- $_ := set $values "failureStopTimeout" $short -}}
+    {{- if $values.proxy.enabled -}}
+      {{- $_ := set $values.proxy "drainTimeout" ($values.proxy.drainTimeout | default $short) -}}
+    {{- end -}}
+
+    {{- if not (kindIs "invalid" .period) -}}
+      {{- $seconds = max $binaryDefault (include "redleader.internal.longestStopTimeout" . | int64) -}}
+    {{- else if $values.growsTerminationPeriod -}}
+      {{- /* The kubelet's default of 30 s, and the 5 s in which the wrapper signals the remaining processes. */ -}}
+      {{- $seconds = 35 -}}
+    {{- end -}}
+  {{- end -}}
+  {{- $_ := set $values "stopTimeout" (printf "%ds" $seconds) -}}
+{{- end -}}
+
+{{/*
+Returns the longest stop timeout of a wrapped app that a period covers, in whole seconds. It may be negative.
+(dict "context" CONTEXT "period" SECONDS)
+*/}}
+{{- define "redleader.internal.longestStopTimeout" -}}
+  {{- /* Try the whole period, up to the binary's limit of one day, and subtract the excess. */ -}}
+  {{- $period := int64 .period -}}
+  {{- $attempt := min $period 86400 -}}
+  {{- $trial := set (omit .context "Values") "Values" (deepCopy .context.Values) -}}
+  {{- $_ := set $trial.Values "stopTimeout" (printf "%ds" $attempt) -}}
+
+  {{- $excess := sub (include "redleader.internal.terminationNeeded" $trial | int64) $period -}}
+  {{- if $trial.Values.proxy.enabled -}}
+    {{- /* The timeout counts twice, because the proxy also holds requests while another replica stops its app. */ -}}
+    {{- $total := include "redleader.internal.terminationDefault" $trial | int64 -}}
+    {{- $excess = div (add1 (sub $total $period)) 2 -}}
+  {{- end -}}
+  {{- sub $attempt (max 0 $excess) -}}
+{{- end -}}
 
 {{/* Returns the configured or default period, and rejects one that would cut the shutdown short. */}}
 {{- define "redleader.terminationGracePeriodSeconds" -}}

@@ -60,7 +60,6 @@ defaults:
   admissionPolicy: {}
   serviceAccount: {create: true}
   clockMargin: 10%
-  stopTimeout: 10s
   listen: ":9797"
   logLevel: info
 forms:
@@ -126,6 +125,7 @@ rules:
     publish.label, publish.condition, publish.events, publish.deletionCost, rbac.create, serviceAccount.create,
     allReplicasStopped, ingress.enabled, httpRoute.enabled, admissionPolicy.enabled]
   variables: [ALLOW_UNSEEN_FAILOVER, EXIT_ON_FAILURE, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
+- {form: switch, values: [redis.allowReplicatedNode], variables: [ALLOW_REPLICATED_NODE]}
 - form: notSwitch
   values: [lease.name, publish.lease, redis.username, redis.existingSecret, redis.tls.existingSecret,
     nodes.existingSecret, global.imageRegistry, image.repository, ingress.className]
@@ -198,6 +198,7 @@ rules:
 - form: duration
   values: [renewEvery, nodeTimeout, grace, connectTimeout, stopTimeout, wrap.hookTimeout]
   variables: [RENEW_EVERY, NODE_TIMEOUT, GRACE, CONNECT_TIMEOUT, STOP_TIMEOUT, HOOK_TIMEOUT]
+- {form: duration, variables: [FAILURE_STOP_TIMEOUT]}
 - {form: duration, to: 7d, values: [quarantine], variables: [QUARANTINE]}
 - form: duration
   from: 0s
