@@ -9,13 +9,11 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::wrapper::environments::{Job, Nodes, PASSWORD, SystemdHost, block};
-use test_support::witness::{Witness, children, exists, signal};
+use test_support::witness::{Witness, exists};
 use test_support::{
-    LONG, Port, Process, ReplicaOptions, Servers, TempDir, binary, boot_ms, eventually, figure, let_time_pass, scale,
-    setting, stays_true, wait_until,
+    LONG, Port, Process, ReplicaOptions, Servers, TempDir, binary, boot_micros, boot_ms, eventually, figure,
+    let_time_pass, run, scale, setting, stays_true, wait_until,
 };
-
-const PROGRAM: &str = "docs/guides/process-wrapper.md";
 
 /// Returns the heading, language and text of each code block on a page.
 fn blocks(page: &str) -> Vec<(String, String, String)> {
@@ -178,32 +176,36 @@ fn the_command_for_several_hosts_outlasts_a_failing_job() {
 
 #[test]
 #[ignore = "needs root"]
-fn hooks_start_and_stop_what_systemd_runs_as_root() {
-    let (nodes, job) = (Nodes::start(None), Job::new());
-    let unit = "[Service]\nExecStart=/usr/local/bin/my-job --verbose\n";
-    let host = SystemdHost::boot("d1", unit, &job);
-    wait_until("the host has started the unit", LONG, || job.count() > 0);
-    host.systemctl(&["stop", "my-job"]);
+fn the_election_unit_stops_its_service_even_if_redleader_is_killed_as_root() {
+    const PAGE: &str = "docs/guides/systemd-and-cron.md";
+    let nodes = Nodes::start(None);
+    let job = Job::new();
+    // The service ignores SIGTERM, so only the documented timeout stops it in time.
+    let host = SystemdHost::boot("e1", "[Service]\nExecStart=env --ignore-signal=TERM my-job\n", &job);
+    wait_until("the host has started the service", LONG, || job.count() > 0);
     let shell = |script: &str| {
         let mut command = host.command("sh");
-        command.args(["-c", &format!("PATH=/usr/local/bin:$PATH; exec {}", nodes.in_place(script))]);
-        Process::start("redleader", command)
+        command.args(["-ec", script]);
+        let output = run("sh", command, LONG);
+        assert_eq!(output.code, 0, "{script}: {output:?}");
     };
-    let state = || host.property("ActiveState");
-    let stopped = job.count();
-    let run = shell(&example(PROGRAM, "Services managed by Docker or systemd"));
-    wait_until("it works while the replica leads", LONG, || job.count() > stopped);
-    assert_eq!(state(), "active");
-    // The first process only enters the host's namespaces.
-    let (replica, _) = children(run.pid()).remove(0);
-    signal(replica, Signal::TERM);
-    assert_eq!((run.wait_exit(LONG), state().as_str()), (0, "inactive"));
+    let is_running = || host.property("MainPID") != "0";
 
-    let asks = shell(
-        "redleader run --lock asks --redis redis://redis-1,redis://redis-2,redis://redis-3 -- systemctl start my-job",
-    );
-    assert_eq!(asks.wait_exit(LONG), 0);
-    assert_eq!(state(), "active", "the wrapper has exited, and the work continues");
+    // Without a restart, no later hook can stop the service.
+    let unit = nodes.in_place(&example(PAGE, "Starting another unit with hooks")) + "[Service]\nRestart=no\n";
+    shell(&format!("cat >/etc/systemd/system/my-job-election.service <<'END'\n{unit}END"));
+    shell(&example(PAGE, "Enabling the election unit"));
+    wait_until("the hook starts the service", LONG, is_running);
+
+    shell("/usr/local/bin/redleader resign --listen 127.0.0.1:9797 --for 1h");
+    assert!(!is_running(), "the service has outlasted the leadership");
+    host.systemctl(&["restart", "my-job-election"]);
+    wait_until("the hook starts the service again", LONG, is_running);
+
+    let first_expiry = nodes.first_expiry("my-job");
+    host.systemctl(&["kill", "--signal=KILL", "my-job-election"]);
+    wait_until("systemd stops the service", LONG, || !is_running());
+    assert!(boot_micros() < first_expiry, "the service has outlasted the lock");
 }
 
 #[test]

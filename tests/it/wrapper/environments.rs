@@ -33,6 +33,12 @@ impl Nodes {
         Self((0..3).map(|_| Server::start(Flavour::Redis70, options())).collect())
     }
 
+    /// Returns the boot time in microseconds before which no node's key of this held lock expires.
+    pub fn first_expiry(&self, lock: &str) -> u64 {
+        let expiries = self.0.iter().map(|node| node.free_between(lock).0);
+        expiries.filter(|expiry| *expiry > 0).min().expect("the lock is held")
+    }
+
     /// Substitutes the addresses of these nodes into the page's text.
     pub fn in_place(&self, text: &str) -> String {
         let mut text = text.to_owned();
@@ -282,8 +288,7 @@ fn a_killed_unit_with_a_delegated_cgroup_releases_its_lock_as_root() {
     host.systemctl(&["kill", "--signal=STOP", "my-job"]);
     let holders = || nodes.0.iter().filter(|node| node.cli(&["EXISTS", "my-job"]).int() == Some(1)).count();
     assert!(holders() >= 2, "the stopped unit does not have the lock");
-    let expiries = nodes.0.iter().map(|node| node.free_between("my-job").0);
-    let first_expiry = expiries.filter(|expiry| *expiry > 0).min().unwrap();
+    let first_expiry = nodes.first_expiry("my-job");
     host.systemctl(&["kill", "--signal=KILL", "my-job"]);
     wait_until("the lock is free", LONG, || holders() == 0);
     assert!(boot_micros() < first_expiry, "the lock has expired instead of being released");
