@@ -182,6 +182,9 @@ fn mariadb_installs_from_a_migration_and_works_in_a_trigger() {
 fn upgrades(database: &Database, stored: &str, grant: &str) {
     let mut admin = database.connect(None);
     admin.ok(&format!("{stored}\n{grant}"));
+    let (code, output) = database.pipe(None, &["--check"]);
+    assert!(code != 0 && output.contains("can lose an update: install it again"), "{code}: {output}");
+
     let mut app = database.connect(Some("app"));
     let locks = [("my-job", TOKEN), ("other job", 7)];
     locks.iter().for_each(|(lock, token)| assert_fences(&mut app, lock, *token));
@@ -191,6 +194,8 @@ fn upgrades(database: &Database, stored: &str, grant: &str) {
     admin.ok(database.pick("CREATE SCHEMA postgres", "DO 0"));
 
     database.install(None);
+    let (code, output) = database.pipe(Some("app"), &["--check"]);
+    assert!(code == 0 && output.contains("the fence holds"), "{code}: {output}");
     let after = admin.ok(table);
     assert_safe!(after == before, "the upgrade changed the tokens from {before} to {after}");
     for (lock, token) in locks {
