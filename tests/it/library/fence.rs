@@ -4,4 +4,5 @@ mod database;
 mod install;
 mod late_writes;
 mod load;
+mod sample;
 mod takeover;
