@@ -91,8 +91,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.uid
+            - name: POD_LOCK_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
             - name: REDLEADER_LOCK
-              value: "redleader:default/my-app-redleader"
+              value: "redleader:$(POD_LOCK_NAMESPACE)/my-app-redleader"
             - name: REDLEADER_REDIS
               value: "redis://my-app-redleader-node-0:6379,redis://my-app-redleader-node-1:6379,redis://my-app-redleader-node-2:6379"
             - name: REDLEADER_REDIS_PASSWORD_FILE

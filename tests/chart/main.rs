@@ -13,6 +13,7 @@ mod generated;
 mod handover;
 mod hooks;
 mod injector;
+mod lock_name;
 mod mode_all;
 mod mode_switches;
 mod monitoring;

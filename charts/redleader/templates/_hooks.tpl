@@ -128,7 +128,8 @@ name: {{ .name }}
 {{ include "redleader.internal.imageLines" (dict "context" .context "runsProxy" false) }}
 args: {{- toJson .args | nindent 2 }}
 
-  {{- $namespace := dict "name" "POD_NAMESPACE" "value" .context.Release.Namespace }}
+  {{- $namespaceField := dict "fieldRef" (dict "fieldPath" "metadata.namespace") }}
+  {{- $namespace := dict "name" "POD_NAMESPACE" "valueFrom" $namespaceField }}
   {{- $backendEnv := include "redleader.nodesEnv" .context | fromYamlArray }}
   {{- $envLayers := list (list $namespace) $backendEnv .context.Values.extraEnv }}
 env: {{- include "redleader.mergedEnv" $envLayers | trim | nindent 2 }}

@@ -118,14 +118,6 @@ fn values_are_unchanged(cluster: &Cluster) {
         served(cluster, "chart-values", &rendered(cluster, &words), &[])
             .unwrap_or_else(|err| panic!("{words:?}: {err}"))
     };
-    // Two release names in two namespaces must give four different locks.
-    let mut locks = BTreeSet::new();
-    for (release, namespace) in [("one", "a"), ("two", "a"), ("one", "b"), ("two", "b")] {
-        let text = rendered(cluster, &[release, "-n", namespace, "--set", APP]);
-        let at = text.find("redleader:").filter(|at| text[*at..].contains('/')).expect("a lock");
-        locks.insert(text[at..].lines().next().unwrap_or_default().to_owned());
-        assert!(text.contains(&format!("\"redleader:{namespace}/{release}-redleader\"")), "{locks:?}");
-    }
     // A numeric tag, passed in each possible way.
     for way in [["--set", "image.tag=20161216"], ["--set-json", r#"{"image":{"tag":20161216}}"#]] {
         let text = rendered(cluster, &["r", way[0], way[1], "--set", APP]);

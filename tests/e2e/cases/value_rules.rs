@@ -7,13 +7,15 @@ use serde_json::{Value, json};
 use crate::case::Case;
 use crate::cluster::{Cluster, fails_with, must_succeed, package};
 use crate::release::{chart, dry_run};
+use crate::released::chart_of;
 use crate::values_checker::ValuesChecker;
+use test_support::Released;
 use test_support::typed::{self, assert_rejected};
 
 pub const CASES: &[Case] = &[
     Case::new("values-switch-words", switch_words, "a word for on or off is never taken for a name, a path or a port"),
     Case::new("values-requests", requests, "a resource request that the user set is never changed"),
-    Case::new("values-running", running, "an upgrade keeps a lock with $(POD_NAMESPACE)"),
+    Case::new("values-running", running, "an upgrade keeps a lock that refers to the pod's namespace"),
     Case::new("values-notes", notes, "the notes promise nothing about open connections"),
 ];
 
@@ -91,6 +93,21 @@ fn running(cluster: &Cluster) {
     must_succeed("the same lock", put(&["b", DRY, &lock("$(POD_NAMESPACE)/b")]));
     must_succeed("the same lock, written out", put(&["b", DRY, &lock("values-running/b")]));
     fails_with(&put(&["b", DRY, &lock("$(POD_NAMESPACE)/c")]), &["the lock's name changes"]);
+
+    // The last release writes the namespace out in the default lock.
+    let last_chart = chart_of(Released::newest());
+    let nodes = "--set=redis.addresses={a}";
+    let written_out = lock("redleader:values-running/c-redleader");
+    must_succeed("the last release", helm(cluster, NAMESPACE, &last_chart, &["c", nodes]));
+    must_succeed("the default lock", put(&["c", nodes]));
+    must_succeed("the default lock again", put(&["c", DRY, nodes]));
+    fails_with(&put(&["c", DRY, &lock("another")]), &["keep lock=redleader:values-running/c-redleader,"]);
+
+    // The last release would not expand the reference, and must not accept it.
+    let downgrade = |values: &str| helm(cluster, NAMESPACE, &last_chart, &["c", DRY, values]);
+    fails_with(&downgrade(&lock("redleader:$(POD_LOCK_NAMESPACE)/c-redleader")), &["write the name itself"]);
+    must_succeed("the default lock, written out", put(&["c", &written_out]));
+    must_succeed("a downgrade", downgrade(nodes));
     cluster.kubectl(&["delete", "namespace", NAMESPACE, "--wait=false"]);
 }
 

@@ -40,9 +40,22 @@ letter.
   {{- .Values.serviceAccount.name | default $default -}}
 {{- end -}}
 
-{{/* Returns the lock name. The default contains namespace and name, so two apps never share a lock by accident. */}}
+{{/* Returns the lock name of the pods in the release's namespace. */}}
 {{- define "redleader.lock" -}}
+  {{- $default := include "redleader.internal.defaultLock" (dict "context" . "namespace" .Release.Namespace) -}}
+  {{- include "redleader.internal.givenLock" . | default $default -}}
+{{- end -}}
+
+{{/* Returns the name of the Lease or the value `lock`, or nothing if the lock has the default name. */}}
+{{- define "redleader.internal.givenLock" -}}
   {{- include "redleader.values" . -}}
-  {{- $default := printf "redleader:%s/%s" .Release.Namespace (include "redleader.internal.writtenName" .) -}}
-  {{- include "redleader.internal.lease" . | default .Values.lock | default $default -}}
+  {{- include "redleader.internal.lease" . | default .Values.lock | default "" -}}
+{{- end -}}
+
+{{/*
+Returns the default lock name on Redis nodes. It contains namespace and name, so two apps never share a lock by
+accident. (dict "context" CONTEXT "namespace" NAMESPACE)
+*/}}
+{{- define "redleader.internal.defaultLock" -}}
+  {{- printf "redleader:%s/%s" .namespace (include "redleader.internal.writtenName" .context) -}}
 {{- end -}}

@@ -5,8 +5,7 @@ Returns the backend's environment variables, for every container and hook that c
 `redleader.nodesMounts` and `redleader.nodesVolumes`.
 */}}
 {{- define "redleader.nodesEnv" -}}
-- name: REDLEADER_LOCK
-  value: {{ include "redleader.lock" . | quote }}
+{{ include "redleader.internal.lockEnv" . }}
 - name: {{ ternary "REDLEADER_LEASE" "REDLEADER_REDIS" .Values.lease.enabled }}
   value: {{ include "redleader.internal.lease" . | default (include "redleader.internal.urls" .) | quote }}
   {{- with .Values.redis.username }}
@@ -33,6 +32,7 @@ Returns the backend's environment variables, for every container and hook that c
   value: {{ .Values.clockMargin | quote }}
 
   {{- $optional := dict
+    "ALLOW_REPLICATED_NODE" .Values.redis.allowReplicatedNode
     "NODE_TIMEOUT" .Values.nodeTimeout
     "QUARANTINE" .Values.quarantine
     "CONNECT_TIMEOUT" .Values.connectTimeout }}

@@ -13,7 +13,8 @@ and adds the result to its argument: (dict "context" CONTEXT "mode" MODE)
   {{- $_ := set $values "mode" .mode -}}
   {{- $_ := set $values "nodes" (dict "enabled" false) -}}
   {{- $_ := set $values "proxy" (dict "enabled" false) -}}
-  {{- /* The caller sets the Lease name for each pod. */}}
+  {{- /* The caller sets the lock name or the Lease name for each pod. */}}
+  {{- $_ := set $values "lock" "of-each-pod" -}}
   {{- $_ := set $values.lease "name" "of-each-pod" -}}
 
   {{- /* For these values, null means omit instead of use the default. */}}

@@ -64,7 +64,8 @@ from a Secret, are omitted. Fields:
 {{/* Returns `redleader.internal.contender` for the pods that these values produce. */}}
 {{- define "redleader.internal.newContender" -}}
   {{- $env := include "redleader.env" . | fromYamlArray -}}
-  {{- include "redleader.internal.contender" $env | replace "$(POD_NAMESPACE)" .Release.Namespace -}}
+  {{- $contender := include "redleader.internal.contender" $env -}}
+  {{- include "redleader.internal.expandNamespace" (dict "text" $contender "namespace" .Release.Namespace) -}}
 {{- end -}}
 
 {{/* Returns the minimum quarantine, in milliseconds. (dict "ttl" MILLISECONDS "margin" PERCENT) */}}

@@ -25,8 +25,8 @@ app exits.
     {{- $isFinished := and (not $isTerminating) (has $phase (list "Succeeded" "Failed")) -}}
 
     {{- if and $isSelected (not $isFinished) -}}
-      {{- $contender := include "redleader.internal.contenderOfPod" $pod.spec
-        | replace "$(POD_NAMESPACE)" $.namespace -}}
+      {{- $written := include "redleader.internal.contenderOfPod" $pod.spec -}}
+      {{- $contender := include "redleader.internal.expandNamespace" (dict "text" $written "namespace" $.namespace) -}}
       {{- $contenders = append $contenders (fromJson $contender) -}}
       {{- $features = append $features (include "redleader.internal.featuresOfPod" $pod.spec | fromJson) -}}
       {{- if $isTerminating -}}
