@@ -1,5 +1,6 @@
 //! The list of all cases.
 
+mod adopted_claims;
 mod api;
 mod argocd;
 mod broken_apps;
@@ -120,6 +121,7 @@ pub fn all() -> Vec<Case> {
         stuck_pods::CASES,
         rendering::CASES,
         route_rendering::CASES,
+        adopted_claims::CASES,
         own_objects::CASES,
         tools::CASES,
         tutorial::CASES,

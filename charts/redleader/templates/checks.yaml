@@ -1,5 +1,6 @@
 {{- /* Validates the values, and renders no object. */ -}}
 {{- include "redleader.checks" . -}}
+{{- include "redleader.internal.checkClaims" . -}}
 
 {{- if .Values.nodes.minDomains -}}
   {{- if not (kindIs "invalid" .Values.nodes.topologySpreadConstraints) -}}

@@ -6,15 +6,13 @@ use super::proxy_rendering::{OWN, PROXY, accepted, find};
 use super::rendering::drift::{assert_no_drift, drift};
 use super::rendering::served;
 use crate::case::Case;
-use crate::cluster::{Cluster, must_succeed};
+use crate::cluster::Cluster;
 use crate::release::{chart, render};
 use crate::traefik::install_gateway_api;
 
 pub const CASES: &[Case] = &[
     Case::new("chart-replicas-service", replicas_service, "the Service over all replicas reaches only proxy ports"),
     Case::new("chart-routes", routes, "the Ingress and the HTTPRoute point to the Service that suits the values"),
-    Case::new("chart-adopted-claim", adopted_claim, "an upgrade from another chart keeps only an annotated claim")
-        .soak_only(),
 ];
 
 const MAIN: &str = "charts/redleader";
@@ -93,34 +91,4 @@ fn route_does_not_drift(cluster: &Cluster, namespace: &str) {
     assert_eq!(objects[0]["spec"]["parentRefs"][1]["group"], "");
     // Control: the comparison reports a default that the manifest lacks.
     assert_eq!(drift(cluster, &manifest.replacen("weight: 1", "", 1), &objects).len(), 1);
-}
-
-/// Checks the warning and the remedy in the Helm guide.
-fn adopted_claim(cluster: &Cluster) {
-    const NAMESPACE: &str = "chart-adopted-claim";
-    cluster.namespace(NAMESPACE);
-    let other = cluster.root().join(NAMESPACE);
-    std::fs::create_dir_all(other.join("templates")).expect("a writable directory");
-    let write = |file: &str, text: &str| std::fs::write(other.join(file), text).expect("a writable directory");
-    write("Chart.yaml", "{apiVersion: v2, name: other, version: 1.0.0}");
-    for name in ["kept", "lost"] {
-        let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name},
-            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}});
-        write(&format!("templates/{name}.yaml"), &claim.to_string());
-    }
-    let upgrade = |chart: &std::path::Path, values: &str| {
-        let mut helm = cluster.command("helm");
-        helm.args(["upgrade", "--install", "--no-hooks", "-n", NAMESPACE, "--set", values, "r"]).arg(chart);
-        must_succeed("helm upgrade", helm.output().expect("helm runs"));
-    };
-    upgrade(&other, "replicas=0");
-    cluster.kubectl(&["annotate", "-n", NAMESPACE, "pvc", "kept", "helm.sh/resource-policy=keep"]);
-    let volume = "volumes[0].name=data,volumes[0].persistentVolumeClaim.claimName=lost";
-    upgrade(&chart(), &format!("{PROXY},replicas=0,{volume}"));
-    let remains = |name: &str| {
-        let claim = cluster.get(&format!("/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims/{name}"));
-        claim.is_some_and(|claim| claim["metadata"]["deletionTimestamp"].is_null())
-    };
-    assert_eq!([remains("kept"), remains("lost")], [true, false]);
-    cluster.kubectl(&["delete", "namespace", NAMESPACE, "--wait=false"]);
 }
