@@ -259,12 +259,13 @@ fn commands_in_unit_files_and_images_are_understood() {
         .filter_map(|line| line.strip_prefix("ENTRYPOINT "))
         .map(|words| serde_json::from_str::<Vec<String>>(words).unwrap().join(" "));
     let commands: Vec<String> = unit.chain(image).collect();
-    assert_eq!(commands.len(), 3);
+    assert_eq!(commands.len(), 4);
     for command in commands {
         let parsed = Cli::command().try_get_matches_from(shlex::split(&command).unwrap());
         let run = parsed.unwrap_or_else(|error| panic!("{command}: {error}"));
-        let program = run.subcommand_matches("run").unwrap().get_raw("command").unwrap().count();
-        assert_eq!(program, command.split_once(" -- ").unwrap().1.split(' ').count(), "{command}");
+        let program = run.subcommand_matches("run").unwrap().get_raw("command").map(Iterator::count);
+        let printed = command.split_once(" -- ").map(|(_, words)| words.split(' ').count());
+        assert_eq!(program, printed, "{command}");
     }
 }
 
