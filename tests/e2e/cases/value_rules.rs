@@ -94,20 +94,30 @@ fn running(cluster: &Cluster) {
     must_succeed("the same lock, written out", put(&["b", DRY, &lock("values-running/b")]));
     fails_with(&put(&["b", DRY, &lock("$(POD_NAMESPACE)/c")]), &["the lock's name changes"]);
 
-    // The last release writes the namespace out in the default lock.
+    // A release that the last chart has installed keeps its default lock, in both directions.
     let last_chart = chart_of(Released::newest());
+    let put_last = |words: &[&str]| helm(cluster, NAMESPACE, &last_chart, words);
     let nodes = "--set=redis.addresses={a}";
-    let written_out = lock("redleader:values-running/c-redleader");
-    must_succeed("the last release", helm(cluster, NAMESPACE, &last_chart, &["c", nodes]));
-    must_succeed("the default lock", put(&["c", nodes]));
-    must_succeed("the default lock again", put(&["c", DRY, nodes]));
-    fails_with(&put(&["c", DRY, &lock("another")]), &["keep lock=redleader:values-running/c-redleader,"]);
+    must_succeed("the last release", put_last(&["c", nodes]));
+    must_succeed("an upgrade", put(&["c", nodes]));
+    must_succeed("a downgrade", put_last(&["c", DRY, nodes]));
 
-    // The last release would not expand the reference, and must not accept it.
-    let downgrade = |values: &str| helm(cluster, NAMESPACE, &last_chart, &["c", DRY, values]);
-    fails_with(&downgrade(&lock("redleader:$(POD_LOCK_NAMESPACE)/c-redleader")), &["write the name itself"]);
-    must_succeed("the default lock, written out", put(&["c", &written_out]));
-    must_succeed("a downgrade", downgrade(nodes));
+    // The default lock of a new release has a reference, which an upgrade keeps and compares by its value.
+    let running_lock = || {
+        let path = "jsonpath={..env[?(@.name=='REDLEADER_LOCK')].value}";
+        cluster.kubectl(&["get", "-n", NAMESPACE, "deployment/d-redleader", "-o", path])
+    };
+    let reference = "redleader:$(POD_LOCK_NAMESPACE)/d-redleader";
+    for step in ["an install", "an upgrade"] {
+        must_succeed(step, put(&["d", nodes]));
+        assert_eq!(running_lock(), reference);
+    }
+    fails_with(&put(&["d", DRY, &lock("another")]), &["keep lock=redleader:values-running/d-redleader,"]);
+
+    // The last chart would not expand that reference, so a downgrade needs the name written out first.
+    fails_with(&put_last(&["d", DRY, &lock(reference)]), &["write the name itself"]);
+    must_succeed("the default lock, written out", put(&["d", &lock("redleader:values-running/d-redleader")]));
+    must_succeed("a downgrade", put_last(&["d", DRY, nodes]));
     cluster.kubectl(&["delete", "namespace", NAMESPACE, "--wait=false"]);
 }
 
