@@ -13,14 +13,14 @@ revision that the new one lacks, even a claim that `volumes` names. These templa
   {{- $isSubchart := contains "/charts/" .Template.BasePath -}}
 
   {{- if and .Release.IsUpgrade (not $hadThisChart) (not $isSubchart) -}}
-    {{- $found := include "redleader: an upgrade from another chart needs the permission to list claims" . | fromJson -}}
+    {{- $found := include "redleader: replacing another chart needs the permission to list claims" . | fromJson -}}
     {{- include "redleader.internal.checkReleasedClaims" (dict "context" . "claims" $found.claims) -}}
     {{- include "redleader.internal.checkOwnedClaims" (dict "context" . "claims" $found.claims) -}}
   {{- end -}}
 {{- end -}}
 
 {{/* Returns JSON with the `claims` that are not terminating. Helm prints this template's name if that is forbidden. */}}
-{{- define "redleader: an upgrade from another chart needs the permission to list claims" -}}
+{{- define "redleader: replacing another chart needs the permission to list claims" -}}
   {{- $claims := list -}}
   {{- range $claim := (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items -}}
     {{- if not $claim.metadata.deletionTimestamp -}}
