@@ -81,7 +81,7 @@ impl Cascade {
             // Read both first, because a trap may start commands that must not get the signal.
             let children = descendants::children_of(pid);
             let may_pass_on = may_pass_on(pid, self.signal);
-            let is_delivered = kill_process(pid, self.signal).is_ok();
+            let is_delivered = deliver(pid, self.signal);
             if !is_delivered || !may_pass_on {
                 pending.extend(children);
             }
@@ -104,7 +104,7 @@ impl Cascade {
 
         let mut pids = Vec::new();
         for pid in descendants::pids() {
-            if self.earlier.contains(&pid) && self.signalled.insert(pid) && kill_process(pid, self.signal).is_ok() {
+            if self.earlier.contains(&pid) && self.signalled.insert(pid) && deliver(pid, self.signal) {
                 pids.push(pid.as_raw_nonzero().to_string());
             }
         }
@@ -124,6 +124,14 @@ impl Cascade {
         let next_poll = now + POLL_EVERY;
         if self.has_reached_all { next_poll } else { next_poll.min(self.reaches_all_at(kill_at, times)) }
     }
+}
+
+/// Sends the signal, and returns false if the process has exited or belongs to another user.
+fn deliver(pid: Pid, signal: Signal) -> bool {
+    let is_delivered = kill_process(pid, signal).is_ok();
+    // The process may have been suspended since the stop began, for example because it needs the terminal.
+    let _ = kill_process(pid, Signal::CONT);
+    is_delivered
 }
 
 /// Returns false for a process that ignores the signal, and therefore cannot stop its children.

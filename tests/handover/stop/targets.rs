@@ -129,6 +129,15 @@ fn a_process_gets_the_signal_when_its_parent_has_exited() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_process_that_is_suspended_during_the_stop_is_continued_with_its_signal() {
+    let script = ["sh", "-c", "trap 'sleep 0.3; kill -STOP $!; exit' TERM; \"$@\" & wait", "sh"];
+    let leader = Leader::start(LONG_STOP, &script, 0);
+    leader.stop();
+    leader.assert_saved_after(FROM_PARENT);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn all_signals_every_process_at_once() {
     let leader = Leader::start(&[LONG_STOP, &["--stop-target", "all"]].concat(), HANDLING_PARENT, 0);
     leader.stop();
