@@ -96,7 +96,8 @@ fn other_containers_that_may_harm_the_leader() {
         assert_eq!(app.inject(&["--allow-on-standbys", "chown"]).pod()["initContainers"][0], writer);
     }
     with_writer.is_rejected(&["--allow-on-standbys", "chwon"], &["no other container chwon", "use chown"]);
-    with_writer.with_pod(json!({"initContainers": {"0": {"volumeMounts": {"0": {"readOnly": true}}}}})).inject(&[]);
+    let read_only = json!({"initContainers": {"0": {"volumeMounts": {"0": {"readOnly": true}}}}});
+    with_writer.with_pod(read_only).is_rejected(&[], &["container chown", "the leader's app runs: move"]);
 
     let probed = App::new().with_pod(json!({"containers": {"1": {"name": "exporter", "livenessProbe": {}}}}));
     probed.is_rejected(&[], &["--container", "app, exporter"]);
@@ -179,4 +180,16 @@ fn all_problems_are_reported_at_once_and_a_wrong_type_is_never_overwritten() {
     assert_eq!(rejection(app.json().as_bytes(), &["--env", "REDLEADER_TTL=x"]).lines().count(), 3);
     let map = App::new().with_container(json!({"env": {"TITLE": "a"}}));
     map.is_rejected(&[], &["Deployment wiki", "spec.template.spec.containers[0].env must be a list"]);
+}
+
+#[test]
+fn a_grpc_probe_is_rejected_unless_a_check_replaces_it() {
+    let with_grpc = |field: &str| App::new().with_container(json!({field: {"httpGet": null, "grpc": {"port": 9000}}}));
+    for field in ["startupProbe", "readinessProbe", "livenessProbe"] {
+        with_grpc(field).is_rejected(&[], &[field, "is a grpc probe", "exec", "tcpSocket"]);
+        with_grpc(field).without("Service").is_rejected(&[], &[field, "is a grpc probe"]);
+    }
+
+    let replaced = with_grpc("livenessProbe").inject(&["--env=REDLEADER_LIVENESS_CHECK=exec:grpc_health_probe"]);
+    assert_eq!(replaced.setting("LIVENESS_CHECK"), "exec:grpc_health_probe");
 }
