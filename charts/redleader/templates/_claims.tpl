@@ -19,7 +19,7 @@ revision that the new one lacks, even a claim that `volumes` names. These templa
   {{- end -}}
 {{- end -}}
 
-{{/* Returns JSON with the `claims` that are not terminating. Helm prints this template's name if that is forbidden. */}}
+{{/* Returns JSON with the `claims` that are not terminating. Helm prints this name if the lookup is forbidden. */}}
 {{- define "redleader: replacing another chart needs the permission to list claims" -}}
   {{- $claims := list -}}
   {{- range $claim := (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items -}}

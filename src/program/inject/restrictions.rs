@@ -149,16 +149,17 @@ fn port_ranges(field: &Value) -> Vec<RangeInclusive<u16>> {
         Value::String(text) if text.contains(':') => {
             text.split_once(':').and_then(|(first, last)| Some(first.parse().ok()?..=last.parse().ok()?))
         }
-        _ => number(field).map(|port| port..=port),
+        Value::String(_) | Value::Number(_) => number(field).map(|port| port..=port),
+        Value::Null | Value::Bool(_) => None,
     };
     Vec::from_iter(range)
 }
 
 /// Returns `None` for a port's name, which moves to the proxy port.
 fn number(port: &Value) -> Option<u16> {
-    match port {
-        Value::String(text) => text.parse().ok(),
-        _ => port.as_u64()?.try_into().ok(),
+    match port.as_str() {
+        Some(text) => text.parse().ok(),
+        None => port.as_u64()?.try_into().ok(),
     }
 }
 
