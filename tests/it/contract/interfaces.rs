@@ -89,7 +89,7 @@ fn subcommands_match_the_contract() {
 /// Returns the flags of `run` that the help of another subcommand lists. No reference page has this in a table.
 fn shared_flags(command: &str) -> BTreeSet<String> {
     const NODES: &str = "--redis --redis-file --redis-username --redis-password-file --redis-ca-file --redis-cert-file \
-                         --redis-key-file --allow-unseen-failover";
+                         --redis-key-file --allow-unseen-failover --allow-replicated-node";
     const LOCK: &str = "--lock --lease --ttl --clock-margin --node-timeout --quarantine --connect-timeout";
     const CLUSTER: &str = "--kubeconfig --context --kube-proxy";
     const POD: &str = "--pod-name --pod-namespace --pod-uid";
