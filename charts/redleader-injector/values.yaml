@@ -58,6 +58,7 @@ clockMargin: 10%
 # Time before the deadline at which work must stop if extends fail. Defaults to 3s.
 grace: ""
 # Time for which a Redis node cannot vote after it restarts or is new to a lock. Defaults to ttl x (1 + clockMargin).
+# On a single Redis node, the quarantine lasts 1.5 times this value.
 quarantine: ""
 # Preferred zones for the leader, best first, as in the Kubernetes node label `topology.kubernetes.io/zone`.
 preferZones: []

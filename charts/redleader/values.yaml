@@ -409,6 +409,7 @@ nodeTimeout: ""
 # is too short for 3s: see docs/reference/chart.md.
 grace: ""
 # Time for which a Redis node cannot vote after it restarts or is new to the lock. Defaults to ttl x (1 + clockMargin).
+# On a single Redis node, the quarantine lasts 1.5 times this value.
 quarantine: ""
 # Connection timeout, from DNS lookup to AUTH. Defaults to 1s or ttl/4, whichever is longer.
 connectTimeout: ""

@@ -144,6 +144,9 @@ impl Log {
     fn quarantine(&self, node: NodeIndex, left: Duration) {
         let reason = if self.lock_config.timing.exceeds_quarantine(left) {
             super::watch::LONG_TTL_LOST
+        } else if self.lock_config.timing.max_connection_age().is_some() {
+            "new to this lock, restarted, promoted or restored, or its last leader did not release the lock: another \
+             server may have had its address"
         } else {
             "new to this lock, restarted, promoted or restored: it may have forgotten a grant"
         };

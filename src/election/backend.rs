@@ -46,7 +46,9 @@ impl Backend {
         match wanted {
             Wanted::Redis(nodes) => {
                 let timing = Timing::new(&timing).map_err(ElectorError::Timing)?;
-                Ok((Self::Redis(nodes?.settings().into_iter().map(|node| node.timed(&timing)).collect()), timing))
+                let nodes = nodes?.settings();
+                let timing = timing.on_redis_nodes(nodes.len());
+                Ok((Self::Redis(nodes.into_iter().map(|node| node.timed(&timing)).collect()), timing))
             }
             #[cfg(feature = "lease")]
             Wanted::Lease(settings) => Self::lease(lock, Cluster::new(settings), timing),

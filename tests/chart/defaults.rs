@@ -222,9 +222,10 @@ fn a_null_secret_mounts_no_volume() {
 #[test]
 #[ignore = "needs Helm"]
 fn three_or_more_redis_pods_are_ready_late_enough_for_a_slow_service() {
-    // A quarantine and an extend interval take 10.8 s with the default TTL.
+    // A quarantine and an extend interval take 10.8 s with the default TTL, and 15.2 s on a single Redis node.
     for (values, seconds) in [
-        ("nodes.count=1", 11),
+        ("nodes.count=1", 16),
+        ("nodes.count=1,quarantine=20s", 32),
         ("nodes.count=2", 11),
         ("nodes.count=3", 11 + 12),
         ("nodes.count=5,nodes.persistence.enabled=true", 11 + 12),

@@ -28,6 +28,7 @@ pub fn settings(url: &str) -> NodeSettings {
         node_timeout: Duration::from_millis(300),
         connect_timeout: Duration::from_secs(1),
         redial: Duration::from_millis(500),
+        max_connection_age: None,
     }
 }
 

@@ -47,7 +47,9 @@ mod network {
     mod idle_flows;
     mod late_release;
     mod misrouted;
+    mod moving_address;
     mod nodes;
+    mod renewal;
     mod resets;
     mod shared_name;
     mod silent_flows;

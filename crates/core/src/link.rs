@@ -1,5 +1,5 @@
 //! The state machine for the connections to one Redis node: request ordering, timeouts and reconnects (protocol rules
-//! 14 to 16).
+//! 14 to 16, and 29).
 //!
 //! All locks of a process share one pipelined connection, on which requests and answers keep their order. Every request
 //! gets exactly one reply. The caller owns the sockets. After each input it performs all actions from
@@ -32,6 +32,9 @@ const MAX_BACKLOG: usize = 65_536;
 const MAX_REPLACED: usize = 2;
 /// The minimum time between dials after a failure, because thousands of locks may send requests to the node.
 const MIN_DIAL_PAUSE: Duration = Duration::from_millis(10);
+/// A connection is renewed after this fraction (1/N) of its maximum age. That is less than the default extend interval,
+/// so each extend opens the connection for the next one, and none waits for a handshake.
+const RENEWAL_DIVISOR: u32 = 3;
 
 /// The connections to one node, and the requests that wait for them. `T` is the caller's tag on a request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -46,9 +49,11 @@ pub struct Link<T> {
     waiting: Waiting<T>,
     /// The live attempt or leadership of each lock, or 0.
     live: Vec<AttemptId>,
+    /// The maximum age of a connection for each lock's acquires and extends. Empty unless this is a single Redis node.
+    max_ages: Vec<Option<Duration>>,
     is_dialling: bool,
     dialled_at: Moment,
-    /// The error that explains why there is no current connection.
+    /// The error that explains why there is no current connection, or why it could not be renewed.
     failure: Option<Kind>,
     /// The server run that closed the last connection while it was idle.
     closed_idle: Option<RunId>,
@@ -83,6 +88,16 @@ pub enum Response<T> {
     Again(T),
 }
 
+/// The age of a connection, relative to the limit for one request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Age {
+    Fresh,
+    /// The connection takes the request, while its successor is opened.
+    DueForRenewal,
+    /// The request needs a new connection.
+    TooOld,
+}
+
 impl<T: Clone> Link<T> {
     /// Creates a link without a connection.
     #[must_use]
@@ -94,6 +109,7 @@ impl<T: Clone> Link<T> {
             connections: Vec::new(),
             waiting: Waiting::new(),
             live: Vec::new(),
+            max_ages: Vec::new(),
             is_dialling: false,
             dialled_at: Moment::default(),
             failure: None,
@@ -109,6 +125,19 @@ impl<T: Clone> Link<T> {
         if self.redial.replace(redial).is_none() {
             self.dial(now);
         }
+    }
+
+    /// Writes a lock's acquires and extends only on a connection whose dial began at most `max_age` ago, because the
+    /// address may lead to another server by now (rule 29).
+    pub fn limit_age(&mut self, lock: LockIndex, max_age: Duration) {
+        self.max_ages.resize(self.max_ages.len().max(lock + 1), None);
+        self.max_ages[lock] = Some(max_age);
+    }
+
+    /// Returns true if the link routinely replaces working connections, because a lock limits their age.
+    #[must_use]
+    pub const fn renews_connections(&self) -> bool {
+        !self.max_ages.is_empty()
     }
 
     /// Sets a lock's live attempt or leadership. Acquires and extends of any other attempt are no longer written.
@@ -160,10 +189,15 @@ impl<T: Clone> Link<T> {
             self.report(NodeEvent::Down { node, kind: Kind::Connect });
         }
 
-        self.report(match peer.unfit {
+        // A renewal that finds the same server must not wake the locks, of which there may be thousands.
+        let event = match peer.unfit {
             Some(kind) => NodeEvent::Down { node, kind },
             None => NodeEvent::Up { node, run, replid, evicts },
-        });
+        };
+        let is_renewal = self.renews_connections() && self.current().is_some();
+        if !is_renewal || self.last_event.as_ref() != Some(&event) {
+            self.report(event);
+        }
 
         // The server may never read the replaced connections again (rule 15).
         let releases: Vec<_> = self.connections.iter_mut().flat_map(|old| old.take_repeatable(now)).collect();
@@ -174,7 +208,9 @@ impl<T: Clone> Link<T> {
             self.retire_current(now);
         }
 
-        self.connections.push(Connection::new(id, peer));
+        // An unused time is left out, so that the model checker recognises equivalent states as equal.
+        let dialled_at = if self.renews_connections() { self.dialled_at } else { Moment::default() };
+        self.connections.push(Connection::new(id, peer, dialled_at));
         for pending in releases.into_iter().chain(self.waiting.take_all()) {
             self.write_or_wait(now, pending);
         }
@@ -187,7 +223,7 @@ impl<T: Clone> Link<T> {
         self.is_dialling = false;
         if self.current().is_some() {
             // Only a refresh has failed, and the connection that it would have replaced still works.
-            return;
+            return self.handle_renewal_failed(now, kind);
         }
 
         self.failure = Some(kind);
@@ -198,6 +234,23 @@ impl<T: Clone> Link<T> {
         }
 
         self.report(NodeEvent::Down { node: self.node, kind });
+    }
+
+    /// Fails the requests for which the current connection is too old.
+    fn handle_renewal_failed(&mut self, now: Moment, kind: Kind) {
+        if !self.renews_connections() {
+            return;
+        }
+
+        self.failure = Some(kind);
+        let current = self.connections.len() - 1;
+        for pending in self.waiting.take_all() {
+            if self.age_for(now, current, &pending) == Age::TooOld {
+                self.reply(pending, now, now, Outcome::Failed(kind));
+            } else {
+                self.waiting.push(pending);
+            }
+        }
     }
 
     /// Handles the answer to the oldest request on a connection. The answer counts only if it comes from the server
@@ -440,11 +493,22 @@ impl<T: Clone> Link<T> {
     }
 
     fn write(&mut self, now: Moment, at: usize, pending: Pending<T>) {
-        let connection = &mut self.connections[at];
         if pending.is_over(&self.live) {
             return self.reply(pending, now, now, Outcome::Unsent);
         }
 
+        let age = self.age_for(now, at, &pending);
+        if age != Age::Fresh && now >= self.dialled_at + MIN_DIAL_PAUSE {
+            self.refresh(now);
+        }
+        if age == Age::TooOld {
+            return match self.failure {
+                Some(kind) if !self.is_dialling => self.reply(pending, now, now, Outcome::Failed(kind)),
+                Some(_) | None => self.waiting.push(pending),
+            };
+        }
+
+        let connection = &mut self.connections[at];
         if let Some(kind) = connection.peer.unfit
             && !pending.is_plain()
         {
@@ -453,6 +517,27 @@ impl<T: Clone> Link<T> {
 
         self.actions.push_back(Action::Write(connection.id, pending.request.what.clone(), pending.tag.clone()));
         connection.push(now, pending);
+    }
+
+    /// Compares the age of a connection with the limit for this request (rule 29).
+    fn age_for(&self, now: Moment, at: usize, pending: &Pending<T>) -> Age {
+        let Lane::Round(lock) = pending.lane else { return Age::Fresh };
+        let Some(&Some(max_age)) = self.max_ages.get(lock) else { return Age::Fresh };
+
+        // A lock check is no vote. After a failed renewal it needs a new connection too, or its answer on the old one
+        // would clear the node's error between two failing attempts.
+        if !pending.asks_for_vote() && self.failure.is_none() {
+            return Age::Fresh;
+        }
+
+        let age = now.since(self.connections[at].dialled_at);
+        if age > max_age {
+            Age::TooOld
+        } else if age > max_age / RENEWAL_DIVISOR {
+            Age::DueForRenewal
+        } else {
+            Age::Fresh
+        }
     }
 
     fn reply(&mut self, pending: Pending<T>, sent: Moment, received: Moment, outcome: Outcome) {

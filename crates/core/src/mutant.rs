@@ -49,6 +49,9 @@ bugs! {
     RecoveryReusesOwner
     RecoveryOfLongerTtl
     AnyFingerprint
+    OldConnectionVotes
+    SingleNodeQuarantineIsShort
+    AbandonedLeadershipIsFree
     CrashLoopKeeps
     RecoveryWithoutApp
     RecoveryForgetsPromise

@@ -47,7 +47,8 @@ pub(super) struct NodeTracker {
     pub(super) quarantined_until: Option<Moment>,
     /// The TTL of the key last seen on this node, if this replica's quarantine is too short for it; otherwise zero.
     pub(super) long_ttl: Duration,
-    /// The time until which the node is untrusted because it lost a key with a long TTL, or its data was rolled back.
+    /// The time until which the node is untrusted because it lost a key with a long TTL, its data was rolled back, or
+    /// its address may have moved.
     data_loss_until: Option<Moment>,
     run: Option<Run>,
     /// The arrival time of the last `lost` answer.

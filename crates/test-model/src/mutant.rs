@@ -82,6 +82,8 @@ mutants! {
         RecoveryReusesOwner: "a restarted process reuses the dead holder's owner value",
         RecoveryOfLongerTtl: "lock recovery shortens a lock with a longer TTL",
         AnyFingerprint: "a holder with the same identity and another host fingerprint counts as dead",
+        SingleNodeQuarantineIsShort: "the quarantine of a single node is no longer than that of several",
+        AbandonedLeadershipIsFree: "a new replica trusts a single node whose last leadership was never released",
     }
     App {
         NotReadyLeaderStays: "a leader whose app is not ready never yields",
@@ -102,6 +104,7 @@ mutants! {
         SilenceFailsAll: "all requests in flight fail when one lock's timeout replaces the connection",
         MonotonicClock: "the monotonic clock replaces the boot clock, and the host is suspended",
         ReleaseOnReplaced: "a release uses its acquire's dead connection, although there is a new one",
+        OldConnectionVotes: "a connection to a single node keeps voting if it cannot be renewed",
     }
     Lease {
         RecordIsNotJudgedAgain: "a write uses a newer version than the one that was evaluated",
@@ -167,6 +170,10 @@ impl Mutant {
         Self::SmallerTokenCounts,
         Self::EarlyEndCounts,
     ];
+
+    /// Mutants that only show when the address of a single node moves. See the simulator's `moving_address.rs`.
+    pub const OF_MOVING_ADDRESS: [Self; 3] =
+        [Self::OldConnectionVotes, Self::SingleNodeQuarantineIsShort, Self::AbandonedLeadershipIsFree];
 
     /// Situations that the protocol's guarantees exclude.
     pub const LIMITS: [Self; 5] =

@@ -1,5 +1,6 @@
 //! Host names that exist only for one test.
 
+use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
@@ -9,8 +10,19 @@ use crate::temp::TempDir;
 
 /// Returns a launcher of the binary that resolves names only through the file `hosts` in this directory.
 pub fn binary_with_hosts(directory: &TempDir, hosts: &str) -> PathBuf {
+    binary_with_etc(directory, &[("hosts", hosts), ("nsswitch.conf", "hosts: files\n")])
+}
+
+/// Returns a launcher of the binary that resolves names only through the DNS server at this address.
+pub fn binary_with_name_server(directory: &TempDir, address: IpAddr) -> PathBuf {
+    let resolver = format!("nameserver {address}\noptions timeout:1 attempts:1\n");
+    binary_with_etc(directory, &[("resolv.conf", &resolver), ("nsswitch.conf", "hosts: dns\n")])
+}
+
+/// Returns a launcher of the binary for which these files of `/etc` have other contents.
+fn binary_with_etc(directory: &TempDir, files: &[(&str, &str)]) -> PathBuf {
     let mut inside = String::new();
-    for (name, text) in [("hosts", hosts), ("nsswitch.conf", "hosts: files\n")] {
+    for (name, text) in files {
         inside += &format!("mount --bind {} /etc/{name} && ", directory.write(name, text).display());
     }
     inside += &format!("exec {} \"$@\"", quoted(binary()));

@@ -54,6 +54,11 @@ impl Timers {
         }
     }
 
+    /// Returns these timers for an election on exactly one Redis node, whose quarantine is longer.
+    pub fn on_single_node(self) -> Self {
+        Self { quarantine: self.quarantine * 3 / 2, ..self }
+    }
+
     /// Returns the options for a replica with these timers.
     pub fn replica(self, lock: &str, identity: &str, nodes: &[String]) -> ReplicaOptions {
         ReplicaOptions::new(lock, identity, nodes)

@@ -40,6 +40,12 @@ impl RedisNodes {
             // The connection is shared, so its timers have to suit every lock.
             node.settings.connect_timeout = node.settings.connect_timeout.max(settings.connect_timeout);
             node.settings.redial = node.settings.redial.min(settings.redial);
+            if let Some(max_age) = settings.max_connection_age {
+                let shortest = node.settings.max_connection_age.unwrap_or(max_age).min(max_age);
+                node.settings.max_connection_age = Some(shortest);
+                node.link.limit_age(lock.at, max_age);
+            }
+
             node.link.keep_open(clock::now(), node.settings.redial);
             node.perform_actions(events);
 

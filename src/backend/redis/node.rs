@@ -41,6 +41,7 @@ use opening::{Opened, Opening};
 use publish::{Publication, Publisher};
 pub(crate) use request::ClientEvent;
 use request::{ErrorDetail, PlainReply, Requester, Tag};
+use resolver::Fallback;
 pub use settings::{NodeSettings, Password, TlsFiles};
 pub(crate) use tls::{TlsFileError, TlsFileFault};
 
@@ -247,7 +248,7 @@ impl Node {
         if std::mem::take(&mut self.wants_dial) {
             // The handshake uses the keys of a lock, so that a missing ACL permission is detected immediately.
             let scripts = locks.any().cloned().unwrap_or_else(Scripts::plain);
-            self.opening.begin(self.settings.clone(), scripts);
+            self.opening.begin(self.settings.clone(), scripts, self.dns_fallback());
         }
 
         let Poll::Ready(opened) = self.opening.poll(cx) else { return false };
@@ -266,6 +267,18 @@ impl Node {
             events.push_back(ClientEvent::Connected(self.index, took));
         }
         true
+    }
+
+    /// Returns the working connection's address if the next connect only renews that connection, so that a DNS outage
+    /// deposes no leader (protocol rule 29).
+    fn dns_fallback(&self) -> Option<Fallback> {
+        let max_age = self.settings.max_connection_age?;
+        self.link.current()?;
+        let Some(Reached::Tcp(address)) = *self.reached.borrow() else { return None };
+
+        // The rest of the connect needs time too, and the new connection ages from the start of the lookup.
+        let after = (self.settings.connect_timeout / 2).min(max_age / 4);
+        Some(Fallback { address, after })
     }
 
     /// Adds a new connection and reports it to the link. Fails if the connect has failed, or the server is unusable.
@@ -287,13 +300,17 @@ impl Node {
         let id = self.connections.last().map_or(0, |last| last.id + 1);
         let peer = Peer { run: server.run, replid: server.replid, evicts: server.evicts, unfit, trip: server.trip };
         self.connections.push(Connection::new(now, id, wire, server, self.settings.redial));
+        let is_renewal = self.link.renews_connections() && self.link.current().is_some();
         let is_routine = self.link.handle_connected(now, id, peer);
         self.has_new_connection = true;
 
         // Reconnect the subscription too, unless nothing has failed, and the server and its address are the same.
-        if !is_routine || self.reached.borrow().as_ref() != Some(&reached) {
-            self.reached.send_replace(Some(reached));
-        }
+        // Renewals may alternate between the addresses of one server, which is no reason to reconnect.
+        self.reached.send_if_modified(|known| {
+            let is_other_address = known.as_ref() != Some(&reached);
+            *known = Some(reached);
+            !is_routine || (is_other_address && !is_renewal)
+        });
         Ok(())
     }
 }

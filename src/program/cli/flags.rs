@@ -117,7 +117,7 @@ pub struct TimingArgs {
     #[arg(env = "REDLEADER_GRACE", hide_env_values = true, allow_hyphen_values = true)]
     pub grace: Option<String>,
     /// Time for which a Redis node cannot vote after a restart, or after its first use for this lock (default: ttl x (1
-    /// + clock margin)).
+    /// + clock margin)). On a single Redis node, the quarantine lasts 1.5 times this value.
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_QUARANTINE", hide_env_values = true, allow_hyphen_values = true)]
     pub quarantine: Option<String>,
@@ -432,7 +432,7 @@ pub struct WorkArgs {
     /// Exit without running CMD if another replica still holds the lock after this long; 0s does not wait.
     ///
     /// Without a quorum, as while a credential plugin hangs, the exit code is 75 after the longest of this time,
-    /// `--keep-for` and five quarantines (by default 44s, or 83s with `--lease`).
+    /// `--keep-for` and five quarantines (by default 44s, or 83s with `--lease`), or four on a single Redis node (53s).
     ///
     /// With this flag, only warnings and errors are logged, unless stderr is a terminal or `--log-level` or
     /// `--log-format` is set.

@@ -105,6 +105,11 @@ impl NodeList {
         if args.redis_file.as_ref().is_some_and(is_pipe) { Err(ValueError::ReadOnce) } else { Ok(environment) }
     }
 
+    /// Returns the number of nodes.
+    pub(super) const fn count(&self) -> usize {
+        self.urls.len()
+    }
+
     /// Returns the connection settings of every node.
     pub(super) fn settings(&self, timing: &Timing) -> Vec<NodeSettings> {
         let Self { flag: _, urls, username, password, tls } = self;

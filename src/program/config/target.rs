@@ -64,7 +64,9 @@ impl Target {
         };
 
         let nodes = NodeList::read(&args.redis, !is_lease, errors);
-        let target = lock.zip(timing(&args.timing, is_lease, errors));
+        let redis_nodes = if is_lease { 0 } else { nodes.count() };
+        let timing = timing(&args.timing, is_lease, errors).map(|timing| timing.on_redis_nodes(redis_nodes));
+        let target = lock.zip(timing);
         let target = target.map(|(lock, timing)| Self { lock, nodes: nodes.settings(&timing), lease, timing });
         TargetParts { target, nodes, cluster }
     }

@@ -17,8 +17,8 @@ use test_support::{
 const ADDRESSES: [&str; 3] = ["127.0.0.4", "127.0.0.5", "127.0.0.6"];
 const ORDERS: [[usize; 3]; 6] = [[0, 1, 2], [1, 2, 0], [2, 0, 1], [0, 2, 1], [2, 1, 0], [1, 0, 2]];
 const LOCK: &str = "shared-name";
-/// The default quarantine plus 5 s.
-const LEADER_RETURNS_MS: u64 = 8800 + 5000;
+/// The default quarantine of a single Redis node, plus 5 s.
+const LEADER_RETURNS_MS: u64 = 13_200 + 5000;
 
 /// Three servers on one port, and the name `redis.test` for all of them.
 struct Group {

@@ -205,7 +205,7 @@ fn only_a_foreign_key_that_outlasts_the_quarantine_makes_it_grow() {
             replica.wait_for_message("quarantine grew", 1, SOON);
             assert!(replica.leader_json()["quarantineMs"].as_u64() > Some(30_000));
         } else {
-            assert_eq!(replica.leader_json()["quarantineMs"], 8800);
+            assert_eq!(replica.leader_json()["quarantineMs"], 13_200);
             assert!(replica.logged("quarantine grew").is_empty());
         }
     }

@@ -171,7 +171,7 @@ fn failovers(name: &str, scripts_have_info: bool) {
         with_timers(|timers| {
             let gap = fail_over(timers, round, scripts_have_info);
             // A standby notices the change at its next lock check.
-            let bound = timers.ttl * 6 / 10 + timers.quarantine + timers.acquisition;
+            let bound = timers.ttl * 6 / 10 + timers.on_single_node().quarantine + timers.acquisition;
             timers.assert_within("the failover", gap, bound);
             figure(name, &format!("{gap} ms without a leader, with a ttl of {} ms", timers.ttl));
         });

@@ -431,7 +431,7 @@ fn a_quarantine_is_reported_with_the_time_left() {
         "warning",
         "quarantined",
         &[&name(&server)],
-        "new to this lock, so in quarantine for 8.8s after the first contact by a replica",
+        "new to this lock, so in quarantine for 13.2s after the first contact by a replica",
     );
     let replica = ReplicaOptions::new(LOCK, "a", &url).args(["--ttl", "8s"]).start();
     wait_until("the marker is written", BRIEF, || !server.cli(&["HGET", STATE, "born"]).is_nil());
@@ -439,7 +439,8 @@ fn a_quarantine_is_reported_with_the_time_left() {
     let finding = found.assert("warning", "quarantined", &[&name(&server)], "in quarantine for ");
     let what = finding["what"].as_str().unwrap();
     let left: f64 = what.trim_start_matches("in quarantine for ").trim_end_matches("s more").parse().expect(what);
-    assert!((1.0..=8.8).contains(&left), "{what}");
+    assert!((1.0..=13.2).contains(&left), "{what}");
+    assert!(found.text.contains("(1 + 10%) = 8.8s; 13.2s on a single Redis node\n"), "{}", found.text);
     drop(replica);
 }
 

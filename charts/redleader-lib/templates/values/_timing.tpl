@@ -98,10 +98,12 @@ Gated pods keep theirs with the proxy, so that two pods are not Ready together.
 {{- end -}}
 
 {{/*
-Returns the seconds after its start until a Redis node can vote (SPECIFICATION.md, rules 2 and 9). Its quarantine begins
-when the leader's next extend reaches it.
+Returns the seconds after its start until a bundled Redis node can vote (SPECIFICATION.md, rules 2, 9 and 29). Its
+quarantine begins when the leader's next extend reaches it, and is 1.5 times as long if it is the only node.
 */}}
 {{- define "redleader.internal.secondsToVote" -}}
   {{- $timing := include "redleader.internal.timing" . | fromJson -}}
-  {{- include "redleader.internal.wholeSeconds" (add (int64 $timing.quarantine) (int64 $timing.renew)) -}}
+  {{- $factor := ternary 1.5 1.0 (eq (int .Values.nodes.count) 1) -}}
+  {{- $quarantine := mulf $timing.quarantine $factor | ceil | int64 -}}
+  {{- include "redleader.internal.wholeSeconds" (add $quarantine (int64 $timing.renew)) -}}
 {{- end -}}

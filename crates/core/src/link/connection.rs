@@ -35,6 +35,8 @@ pub struct Peer {
 pub(super) struct Connection<T> {
     pub(super) id: ConnectionId,
     pub(super) peer: Peer,
+    /// The start of the dial, before the DNS lookup. The address led to this server at that time or later.
+    pub(super) dialled_at: Moment,
     /// Set once the connection is replaced. It closes at this time, or later when no request on it is awaited any more.
     pub(super) closes_at: Option<Moment>,
     /// The time at which data last arrived while an answer was outstanding.
@@ -70,10 +72,11 @@ pub(super) struct Flight<T> {
 }
 
 impl<T: Clone> Connection<T> {
-    pub(super) fn new(id: ConnectionId, peer: Peer) -> Self {
+    pub(super) fn new(id: ConnectionId, peer: Peer, dialled_at: Moment) -> Self {
         Self {
             id,
             peer,
+            dialled_at,
             closes_at: None,
             last_received: Moment::default(),
             flights: VecDeque::new(),

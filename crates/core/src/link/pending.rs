@@ -56,6 +56,11 @@ impl<T> Pending<T> {
         matches!(self.lane, Lane::Plain(_))
     }
 
+    /// Returns true if this is an election's acquire or extend.
+    pub(super) const fn asks_for_vote(&self) -> bool {
+        matches!(self.request.what, Operation::Acquire(_) | Operation::Extend(_))
+    }
+
     /// Returns true if this is an acquire or extend of an attempt or leadership that has ended.
     pub(super) fn is_over(&self, live: &[AttemptId]) -> bool {
         let Lane::Round(lock) = self.lane else { return false };

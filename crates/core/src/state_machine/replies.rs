@@ -32,7 +32,15 @@ impl Core {
         let is_latest = observation != Observation::Older;
         let is_damaged = is_damaged(answer);
         let is_rolled_back = is_latest && !is_damaged && tracker.note_progress(reply, answer, last_answered, timing);
-        let starts_quarantine = is_new_quarantine || is_rolled_back;
+
+        // A single node's address may have just returned to a server with an old marker. A new replica cannot have seen
+        // that change, so it takes an abandoned leadership as the sign of one (rule 29).
+        let is_first_on_single_node = last_answered.is_none() && timing.max_connection_age().is_some();
+        let may_have_moved = is_first_on_single_node && !is_damaged && shows_abandoned_leadership(answer);
+        if may_have_moved {
+            tracker.distrust_until(reply.received + quarantine);
+        }
+        let starts_quarantine = is_new_quarantine || is_rolled_back || may_have_moved;
 
         // A stopped clock appears to step at every answer, so report only the first step.
         if observation == Observation::ClockStepped && !was_stepping {
@@ -164,6 +172,11 @@ impl Core {
 /// Returns true if the state has values that no script can write, so a person or another program must have changed it.
 pub(super) fn is_damaged(answer: &Answer) -> bool {
     answer.over > answer.token || answer.token.max(answer.owner_token.unwrap_or(0)) >= MAX_TOKEN
+}
+
+/// Returns true if the node's last leadership was never released, and the node does not show that it continues there.
+fn shows_abandoned_leadership(answer: &Answer) -> bool {
+    answer.token > answer.over && (answer.verdict == Verdict::Free || answer.quarantined)
 }
 
 /// Returns the number of nodes that are in only one of the two lists.

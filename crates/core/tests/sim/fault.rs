@@ -226,7 +226,9 @@ impl World {
     /// expiry and the last quarantine on the slowest clock, a hanging connect, noticing a failover, the priority delay,
     /// and the election itself.
     pub fn quiet_bound(&self) -> u64 {
-        let quarantine = micros(self.profile.quarantine);
+        let configured = micros(self.profile.quarantine);
+        let is_single_node = self.profile.lists[0].len() == 1;
+        let quarantine = if is_single_node { configured * 3 / 2 } else { configured };
         let ttl = self.ttl_us();
         self.profile.max_late
             + (ttl + quarantine) * 11 / 10

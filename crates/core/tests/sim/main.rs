@@ -21,6 +21,7 @@ mod event;
 mod failure_modes;
 mod fault;
 mod lease;
+mod moving_address;
 mod other_locks;
 mod priority;
 mod profile;

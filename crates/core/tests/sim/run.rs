@@ -11,7 +11,7 @@ use crate::contention::find_slow_election;
 use crate::fault::{KINDS, names};
 use crate::trace::Trace;
 use crate::world::World;
-use crate::{app, failure_modes, lease, replication};
+use crate::{app, failure_modes, lease, moving_address, replication};
 use test_model::figures::{figure, numeric_setting, setting};
 use test_model::mutant::{Component, Mutant, activate_in_core};
 
@@ -324,6 +324,19 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
             continue;
         }
 
+        if Mutant::OF_MOVING_ADDRESS.contains(&mutant) {
+            match (1..=MUTANT_SEEDS).find_map(moving_address::failure) {
+                Some(message) => {
+                    println!(
+                        "| {text} | {component} | {} | at once | moving address | {message} |",
+                        invariant(&message)
+                    )
+                }
+                None => missed.push(text),
+            }
+            continue;
+        }
+
         // All others must fail a random history. The shortest failure is the easiest to read.
         let range = Range { first: 1, seeds: MUTANT_SEEDS, seconds: None, failures: MUTANT_FAILURES };
         let totals = histories(range, Some(mutant));
@@ -432,6 +445,14 @@ fn histories_with_promotions_and_restores_have_no_overlap_and_no_needless_step_d
         "simulation",
         &format!("{} worlds with demoted, promoted and restored servers: 0 violations", results.len()),
     );
+}
+
+#[test]
+fn histories_with_a_moving_address_have_no_overlap_and_no_needless_step_down() {
+    let results: Vec<_> = selected_seeds(seeds()).map(moving_address::failure).collect();
+    let failures: Vec<_> = results.iter().flatten().take(MAX_FAILURES).collect();
+    assert!(failures.is_empty(), "{failures:#?}");
+    figure("simulation", &format!("{} worlds in which a single node's address moves: 0 violations", results.len()));
 }
 
 #[test]

@@ -409,6 +409,7 @@ impl World {
         let timing = self.profile.timing(&mut self.fault_rng, self.mutant == Some(Mutant::OwnQuarantine));
         let timing = self.scripted.clone().unwrap_or(timing);
         let mut list = self.profile.lists[self.fault_rng.index(self.profile.lists.len())].clone();
+        let timing = timing.on_redis_nodes(list.len());
         let rotation = self.fault_rng.index(list.len());
         list.rotate_left(rotation);
         let mut sorted = list.clone();
@@ -431,7 +432,10 @@ impl World {
             rank: self.profile.ranks[slot % self.profile.ranks.len()],
             seed: self.fault_rng.next(),
         };
-        let links: Vec<_> = (0..list.len()).map(|node| Link::new(node, timing.node_timeout())).collect();
+        let mut links: Vec<_> = (0..list.len()).map(|node| Link::new(node, timing.node_timeout())).collect();
+        if let Some(max_age) = timing.max_connection_age() {
+            links[0].limit_age(0, max_age);
+        }
         let mut core = Core::new(core_config, now);
         if let Some(min_tenure) = self.profile.min_tenure.map(|part| timing.ttl() * part / 1000) {
             // Guarded work ends with its process here. The app of a sidecar does not.

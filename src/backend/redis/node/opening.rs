@@ -5,7 +5,7 @@ use std::task::{Context, Poll, ready};
 
 use super::dial::{self, Budget, Reached};
 use super::handshake::{self, Server};
-use super::resolver::Resolver;
+use super::resolver::{Fallback, Resolver};
 use super::settings::NodeSettings;
 use super::wire::Wire;
 use crate::backend::redis::error::Failure;
@@ -29,9 +29,10 @@ pub(super) struct Opening {
 }
 
 impl Opening {
-    pub(super) fn begin(&mut self, settings: NodeSettings, scripts: Scripts) {
+    pub(super) fn begin(&mut self, settings: NodeSettings, scripts: Scripts, fallback: Option<Fallback>) {
         self.began = clock::now();
         let mut resolver = std::mem::take(&mut self.resolver);
+        resolver.fallback = fallback;
         self.connecting = Some(Box::pin(async move {
             let budget = Budget::new(settings.connect_timeout);
             let result = async {

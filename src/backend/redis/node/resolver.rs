@@ -9,6 +9,7 @@ use dns_lookup::{AddrFamily, AddrInfoHints, SockType, getaddrinfo};
 use futures_util::FutureExt as _;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::timeout;
+use tracing::debug;
 
 use crate::backend::redis::error::Failure;
 use redleader_core::reply::Kind;
@@ -24,6 +25,15 @@ pub(super) struct Resolver {
     both: Lookup,
     v4: Lookup,
     v6: Lookup,
+    pub(super) fallback: Option<Fallback>,
+}
+
+/// The address to use if a lookup fails or is slow, unless an earlier slow lookup has a result by then.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Fallback {
+    pub(super) address: SocketAddr,
+    /// The longest wait for the lookup.
+    pub(super) after: Duration,
 }
 
 impl Default for Resolver {
@@ -32,31 +42,53 @@ impl Default for Resolver {
             both: Lookup::new(None),
             v4: Lookup::new(Some(AddrFamily::Inet)),
             v6: Lookup::new(Some(AddrFamily::Inet6)),
+            fallback: None,
         }
     }
 }
 
 impl Resolver {
-    /// Resolves `host`. Also accepts an IPv4-only result after `fallback_delay`, and an IPv6-only one after twice that.
+    /// Resolves `host`. Also accepts an IPv4-only result after `family_delay`, and an IPv6-only one after twice that.
     pub(super) async fn resolve(
         &mut self,
         host: &str,
         port: u16,
-        fallback_delay: Duration,
+        family_delay: Duration,
     ) -> Result<Vec<SocketAddr>, Failure> {
         if let Ok(address) = host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(address, port)]);
         }
-        let found = self.first(host, port, fallback_delay).await?;
+
+        let Some(Fallback { address, after }) = self.fallback else {
+            return self.look_up(host, port, family_delay).await;
+        };
+
+        // A standby's last connect can be hours ago, so a result that came too late for it must not replace a lookup.
+        let mut late = None;
+        for lookup in [&mut self.v6, &mut self.v4, &mut self.both] {
+            late = lookup.take_finished().await.or(late);
+        }
+
+        // Both separate queries have to start well within the shorter wait.
+        let found = timeout(after, self.look_up(host, port, after / 4)).await;
+        let found = found.unwrap_or_else(|_| Err(Failure::new(Kind::Dns, "the lookup is slow")));
+        Ok(found.unwrap_or_else(|Failure { text, .. }| {
+            debug!(host, text, "no DNS result: using the last known address");
+            late.unwrap_or_else(|| vec![address])
+        }))
+    }
+
+    async fn look_up(&mut self, host: &str, port: u16, family_delay: Duration) -> Result<Vec<SocketAddr>, Failure> {
+        let found = self.first(host, port, family_delay).await?;
         for look_up in [&mut self.both, &mut self.v4, &mut self.v6] {
             look_up.is_late = true;
         }
         Ok(found)
     }
 
-    async fn first(&mut self, host: &str, port: u16, fallback_delay: Duration) -> Result<Vec<SocketAddr>, Failure> {
+    async fn first(&mut self, host: &str, port: u16, family_delay: Duration) -> Result<Vec<SocketAddr>, Failure> {
         let mut both = pin!(self.both.ask(host, port));
-        if let Ok(found) = timeout(fallback_delay, &mut both).await {
+        if let Ok(found) = timeout(family_delay, &mut both).await {
             return found;
         }
 
@@ -69,7 +101,7 @@ impl Resolver {
                 Ok(found) = &mut v4 => Ok(found),
             }
         };
-        if let Ok(found) = timeout(fallback_delay, without_v6).await {
+        if let Ok(found) = timeout(family_delay, without_v6).await {
             return found;
         }
 
@@ -96,13 +128,15 @@ impl Lookup {
         Self { family, running: None, is_late: false }
     }
 
-    async fn ask(&mut self, host: &str, port: u16) -> Result<Vec<SocketAddr>, Failure> {
+    /// Returns the addresses of a query that has outlived its connect, unless it failed or another one finished first.
+    async fn take_finished(&mut self) -> Option<Vec<SocketAddr>> {
         let is_late = mem::take(&mut self.is_late);
-        if let Some(found) = self.running.take_if(|running| running.is_finished())
-            && let Ok(Ok(found)) = found.await
-            && !is_late
-            && !found.is_empty()
-        {
+        let Ok(Ok(found)) = self.running.take_if(|running| running.is_finished())?.await else { return None };
+        if is_late || found.is_empty() { None } else { Some(found) }
+    }
+
+    async fn ask(&mut self, host: &str, port: u16) -> Result<Vec<SocketAddr>, Failure> {
+        if let Some(found) = self.take_finished().await {
             return Ok(found);
         }
 

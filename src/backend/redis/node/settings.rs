@@ -24,6 +24,8 @@ pub struct NodeSettings {
     pub connect_timeout: Duration,
     /// Maximum reconnect interval. Each round of requests also triggers a reconnect.
     pub redial: Duration,
+    /// Maximum age of a connection for an election's acquires and extends. Only a single Redis node has one.
+    pub max_connection_age: Option<Duration>,
 }
 
 impl NodeSettings {
@@ -39,6 +41,7 @@ impl NodeSettings {
             node_timeout: Duration::from_secs(1),
             connect_timeout: Duration::from_secs(1),
             redial: Duration::from_secs(5),
+            max_connection_age: None,
         }
     }
 
@@ -56,6 +59,7 @@ impl NodeSettings {
             connect_timeout: timing.connect_timeout(),
             // Protocol rule 16: the longest delay before a reconnect.
             redial: timing.extend_every(),
+            max_connection_age: timing.max_connection_age(),
             ..self
         }
     }

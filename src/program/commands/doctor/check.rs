@@ -278,10 +278,10 @@ impl NodeCheck<'_> {
         let who = identity.unwrap_or("the last holder");
         let minimum = ttl * (1000 + timing.margin_permille()) / 1000;
 
-        if timing.quarantine() < minimum {
+        if timing.configured_quarantine() < minimum {
             let what = format!(
                 "--quarantine {} must be at least {} = (1 + {}) x the TTL {} of {who}",
-                Short(timing.quarantine()),
+                Short(timing.configured_quarantine()),
                 Short(minimum),
                 Percent(timing.margin_permille()),
                 Short(ttl)

@@ -93,13 +93,17 @@ fn timing(timing: &Timing) -> Vec<(&'static str, String)> {
     let limit = Short(timing.validity().saturating_sub(timing.grace()));
     let minimum = timing.ttl() * (1000 + timing.margin_permille()) / 1000;
     let validity = Short(timing.validity());
+
+    let configured = Short(timing.configured_quarantine());
+    let mut restart = format!("quarantine {configured} >= ttl {ttl} x (1 + {margin}) = {}", Short(minimum));
+    if timing.max_connection_age().is_some() {
+        restart = format!("{restart}; {} on a single Redis node", Short(timing.quarantine()));
+    }
+
     vec![
         ("valid", format!("ttl {ttl} x (1 - {margin}) = {validity}; work stops {grace} (grace) before its end")),
         ("extend", format!("{extend} + 2 x {node} (node timeout) = {sum} < {validity} - {grace} = {limit}")),
-        (
-            "restart",
-            format!("quarantine {} >= ttl {ttl} x (1 + {margin}) = {}", Short(timing.quarantine()), Short(minimum)),
-        ),
+        ("restart", restart),
     ]
 }
 

@@ -18,6 +18,8 @@ use redleader_core::reply::Token;
 /// The minimum wait for a quorum, in quarantines. With the default timing, this is shorter than cron's one-minute
 /// interval.
 const MIN_QUARANTINES: u32 = 5;
+/// The same for a single Redis node, whose quarantine is longer.
+const MIN_SINGLE_NODE_QUARANTINES: u32 = 4;
 
 /// The maximum difference between the expiry times that two lock checks compute from an unchanged CAS record. An extend
 /// moves the expiry by at least a second.
@@ -73,7 +75,9 @@ impl Wrapper {
 
                 // The job's interval is longer than --keep-for, so waiting that long does not pile up processes.
                 let limit = limit.max(self.plan.work.once.keep_for.unwrap_or_default());
-                let at = *unavailable_since.get_or_insert(now) + limit.max(leadership.quarantine * MIN_QUARANTINES);
+                let is_single_node = leadership.backend() == BackendKind::Redis && leadership.nodes.len() == 1;
+                let quarantines = if is_single_node { MIN_SINGLE_NODE_QUARANTINES } else { MIN_QUARANTINES };
+                let at = *unavailable_since.get_or_insert(now) + limit.max(leadership.quarantine * quarantines);
                 if at <= now {
                     error!(reason, "program not run: no quorum");
                     return Ok(ControlFlow::Break(ExitCode::LeadershipLost.code()));

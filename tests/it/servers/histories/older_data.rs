@@ -144,6 +144,6 @@ fn doctor_warns_of_swapped_databases_and_of_a_short_backlog() {
         send(&node, &["CONFIG", "SET", "repl-backlog-ttl", "8"]);
         let found = Found::on(&[node.url()], &[]);
         found.assert("warning", "swapdb", &[&node.address()], "SWAPDB");
-        found.assert("warning", "backlog-ttl", &[&node.address()], "is 8s, less than the quarantine of 8.8s");
+        found.assert("warning", "backlog-ttl", &[&node.address()], "is 8s, less than the quarantine of 13.2s");
     }
 }

@@ -64,13 +64,14 @@ impl Scene {
 
         // The expected timers repeat the defaults, so that the bounds do not depend on the code under test.
         let replicas = rng.pick(&[2, 2, 3]);
+        let configured_quarantine = ttl + ttl / 10;
         let timers = Timers {
             ttl,
             margin: ttl / 10,
             extend,
             node_timeout,
             grace: grace.unwrap_or(ttl / 8),
-            quarantine: ttl + ttl / 10,
+            quarantine: if nodes == 1 { configured_quarantine * 3 / 2 } else { configured_quarantine },
             handover_delay,
             reconnection: extend.max(SECOND.max(ttl / 4)),
             acquisition: 2 * node_timeout + 500 * replicas as u64,
@@ -78,7 +79,7 @@ impl Scene {
 
         let mut world = contention::world(seed, replicas, nodes, rng.pick(&[250, node_timeout / 20]));
         world.profile.ttls = vec![Duration::from_micros(ttl)];
-        world.profile.quarantine = Duration::from_micros(timers.quarantine);
+        world.profile.quarantine = Duration::from_micros(configured_quarantine);
         world.profile.node_timeout = Duration::from_micros(node_timeout);
 
         // The nodes' clocks differ, but by too little to cost a vote (rule 9).
