@@ -1,7 +1,5 @@
 //! The address of a single Redis node moves to another server, while the old one keeps answering (rule 29).
 
-use std::time::Duration;
-
 use redleader_core::timing::{Timing, TimingConfig};
 
 use crate::contention::{elected, world};

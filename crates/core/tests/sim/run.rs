@@ -325,13 +325,9 @@ fn report_mutants(what: &str, mutants: &[Mutant]) {
         }
 
         if Mutant::OF_MOVING_ADDRESS.contains(&mutant) {
-            match (1..=MUTANT_SEEDS).find_map(moving_address::failure) {
-                Some(message) => {
-                    println!(
-                        "| {text} | {component} | {} | at once | moving address | {message} |",
-                        invariant(&message)
-                    )
-                }
+            // Only an overlap shows that safety depends on the rule.
+            match (1..=MUTANT_SEEDS).filter_map(moving_address::failure).find(|message| invariant(message) == "I1") {
+                Some(message) => println!("| {text} | {component} | I1 | at once | moving address | {message} |"),
                 None => missed.push(text),
             }
             continue;
