@@ -125,7 +125,9 @@ pub struct TimingArgs {
     #[arg(env = "REDLEADER_GRACE", hide_env_values = true, allow_hyphen_values = true)]
     pub grace: Option<String>,
     /// Time for which a Redis node cannot vote after a restart, or after its first use for this lock (default: ttl x (1
-    /// + clock margin)). On a single Redis node, the quarantine lasts 1.5 times this value.
+    /// + clock margin)).
+    ///
+    /// On a single Redis node, the quarantine lasts 1.5 times this value.
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_QUARANTINE", hide_env_values = true, allow_hyphen_values = true)]
     pub quarantine: Option<String>,

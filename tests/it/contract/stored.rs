@@ -55,6 +55,10 @@ impl Recording {
         let info = server.cli(&["INFO", "server"]).text();
         let run_id = info.lines().find_map(|line| line.strip_prefix("run_id:")).unwrap();
         self.state.insert("run".to_owned(), run_id.to_owned());
+
+        // The recordings were made soon after a quarantine that was 4.4 s shorter than that of a single node is now.
+        let born: i64 = self.state["born"].parse().unwrap();
+        self.state.insert("born".to_owned(), (born - 4400).to_string());
         self
     }
 
@@ -220,12 +224,13 @@ fn the_leader_json_keeps_every_field_with_its_type_and_meaning() {
     standby.wait_for_holder(&leader, SLOW);
 
     // The other values are times, addresses and text for people.
-    let fixed = "/schema /lock /identity /state /leading /holder /holderKind /quarantineMs /quorum/required \
+    let fixed = "/schema /lock /identity /state /leading /holder /holderKind /quorum/required \
                  /quorum/reachable /nodes/0/up /nodes/0/vote /nodes/0/quarantineMs";
     for (replica, recorded) in [
         (&leader, include_str!("../../fixtures/stored/leader-json-of-leader.json")),
         (&standby, include_str!("../../fixtures/stored/leader-json-of-standby.json")),
     ] {
+        assert_eq!(replica.leader_json()["quarantineMs"], 13_200, "the quarantine of a single node");
         let recorded: Json = serde_json::from_str(recorded).unwrap();
         wait_until("the report matches the recording", SLOW, || {
             let current: Json = serde_json::from_str(&replica.get("/leader").unwrap().body).unwrap();

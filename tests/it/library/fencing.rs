@@ -31,8 +31,11 @@ fn late_write_is_rejected(name: &str, writer: impl Fn(&str) -> Command, state: i
     let count = printed_tokens(&a, "thinking").len();
     wait_until("a prepares another write", LONG, || printed_tokens(&a, "thinking").len() > count);
     a.freeze();
-    let (written, stopped) = (printed_tokens(&a, "written").len(), boot_ms());
+    let stopped = boot_ms();
     let old = *printed_tokens(&a, "thinking").last().unwrap();
+    // After a stall of the host, `a` may also have written in an earlier leadership.
+    let writes_with_old_token = || printed_tokens(&a, "written").iter().filter(|token| **token == old).count();
+    let written = writes_with_old_token();
     // If `b` started earlier, it could take over during a stall of the host, and `a` would never prepare that write.
     let b = Process::start("b", writer("b"));
     wait_until("b has written", LONG, || !printed_tokens(&b, "written").is_empty());
@@ -48,8 +51,7 @@ fn late_write_is_rejected(name: &str, writer: impl Fn(&str) -> Command, state: i
     });
     let late = boot_ms() - stopped;
     assert_eq!(rejected, old);
-    let accepted = printed_tokens(&a, "written").iter().filter(|token| **token == old).count();
-    assert_safe!(accepted == written, "a late write with token {old} was accepted");
+    assert_safe!(writes_with_old_token() == written, "a late write with token {old} was accepted");
     // `a` may lead again with a larger token, but must not write with the old one.
     let after = state();
     assert_safe!(after.1 > before.1 || after == before, "a late write changed {before:?} to {after:?}");

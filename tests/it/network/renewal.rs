@@ -4,12 +4,15 @@
 use std::net::{Ipv4Addr, TcpListener};
 use std::time::Duration;
 
+use redleader::election::Elector;
+use redleader::election::timing::TimingConfig;
+
 use crate::contract::version_skew::last_release;
 use test_support::locker::ms;
 use test_support::{
     Checker, Data, DnsAnswer, Flavour, NameServer, OverlapMeter, Proxy, Replica, ReplicaOptions, SLOW, SOON, Server,
-    ServerOptions, Servers, TempDir, binary, binary_with_name_server, boot_ms, figure, scale, stays_true, wait_until,
-    with_timers_from,
+    ServerOptions, Servers, TempDir, assert_safe, binary, binary_with_name_server, boot_ms, figure, scale, stays_true,
+    wait_until, with_timers_from,
 };
 
 const LOCK: &str = "job";
@@ -95,6 +98,20 @@ fn two_redis_nodes_keep_their_connections() {
         assert_keeps_leading(&leader, "on two nodes", ms(timers.ttl));
         assert_eq!(connections(), before);
     });
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn an_elector_on_a_single_node_renews_its_connection_and_has_the_longer_quarantine() {
+    let server = Server::start(Flavour::Redis70, ServerOptions::new());
+    let path = Proxy::start(&server.address());
+    let began = boot_ms();
+    let elector = Elector::builder(LOCK, [path.url()]).timing(TimingConfig::with_ttl(ms(2000))).start().unwrap();
+    wait_until("the elector leads", SOON, || elector.is_leading());
+    assert_safe!(boot_ms() - began >= 3300, "elected in quarantine");
+
+    let before = path.connections();
+    wait_until("the elector opens further connections", SOON, || path.connections() > before + 2);
 }
 
 #[test]

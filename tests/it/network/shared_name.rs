@@ -16,6 +16,7 @@ use test_support::{
 /// These share an equally long prefix with the source address, so the resolver keeps their order.
 const ADDRESSES: [&str; 3] = ["127.0.0.4", "127.0.0.5", "127.0.0.6"];
 const ORDERS: [[usize; 3]; 6] = [[0, 1, 2], [1, 2, 0], [2, 0, 1], [0, 2, 1], [2, 1, 0], [1, 0, 2]];
+const ALLOW_REPLICATED: &str = "--allow-replicated-node";
 const LOCK: &str = "shared-name";
 /// The default quarantine of a single Redis node, plus 5 s.
 const LEADER_RETURNS_MS: u64 = 13_200 + 5000;
@@ -53,11 +54,12 @@ impl Group {
     }
 
     fn replica(&self, name: &str) -> Replica {
-        ReplicaOptions::new(LOCK, name, &[self.url()]).binary(self.binary.clone()).env("RESOLV_MULTI", "on").start()
+        let options = ReplicaOptions::new(LOCK, name, &[self.url()]).binary(self.binary.clone());
+        options.args([ALLOW_REPLICATED]).env("RESOLV_MULTI", "on").start()
     }
 
     fn ask(&self, command: &str) -> Output {
-        let words = [command, "--lock", LOCK, "--redis", &self.url(), "-o", "json"];
+        let words = [command, "--lock", LOCK, "--redis", &self.url(), ALLOW_REPLICATED, "-o", "json"];
         redleader_at(&self.binary, &words, &[("RESOLV_MULTI", "on"), ("REDLEADER_CONTROL", "off")])
     }
 

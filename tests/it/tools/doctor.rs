@@ -440,7 +440,7 @@ fn a_quarantine_is_reported_with_the_time_left() {
     let what = finding["what"].as_str().unwrap();
     let left: f64 = what.trim_start_matches("in quarantine for ").trim_end_matches("s more").parse().expect(what);
     assert!((1.0..=13.2).contains(&left), "{what}");
-    assert!(found.text.contains("(1 + 10%) = 8.8s; 13.2s on a single Redis node\n"), "{}", found.text);
+    assert!(found.text.contains("(1 + 10%) = 8.8s; 13.2s on one Redis node\n"), "{}", found.text);
     drop(replica);
 }
 

@@ -97,7 +97,7 @@ fn timing(timing: &Timing) -> Vec<(&'static str, String)> {
     let configured = Short(timing.configured_quarantine());
     let mut restart = format!("quarantine {configured} >= ttl {ttl} x (1 + {margin}) = {}", Short(minimum));
     if timing.max_connection_age().is_some() {
-        restart = format!("{restart}; {} on a single Redis node", Short(timing.quarantine()));
+        restart = format!("{restart}; {} on one Redis node", Short(timing.quarantine()));
     }
 
     vec![
