@@ -7,13 +7,15 @@ use serde_json::{Value, json};
 use crate::case::Case;
 use crate::cluster::{Cluster, fails_with, must_succeed, package};
 use crate::release::{chart, dry_run};
+use crate::released::chart_of;
 use crate::values_checker::ValuesChecker;
+use test_support::Released;
 use test_support::typed::{self, assert_rejected};
 
 pub const CASES: &[Case] = &[
     Case::new("values-switch-words", switch_words, "a word for on or off is never taken for a name, a path or a port"),
     Case::new("values-requests", requests, "a resource request that the user set is never changed"),
-    Case::new("values-running", running, "an upgrade keeps a lock with $(POD_NAMESPACE)"),
+    Case::new("values-running", running, "an upgrade keeps a lock that refers to the pod's namespace"),
     Case::new("values-notes", notes, "the notes promise nothing about open connections"),
 ];
 
@@ -91,6 +93,31 @@ fn running(cluster: &Cluster) {
     must_succeed("the same lock", put(&["b", DRY, &lock("$(POD_NAMESPACE)/b")]));
     must_succeed("the same lock, written out", put(&["b", DRY, &lock("values-running/b")]));
     fails_with(&put(&["b", DRY, &lock("$(POD_NAMESPACE)/c")]), &["the lock's name changes"]);
+
+    // A release that the last chart has installed keeps its default lock, in both directions.
+    let last_chart = chart_of(Released::newest());
+    let put_last = |words: &[&str]| helm(cluster, NAMESPACE, &last_chart, words);
+    let nodes = "--set=redis.addresses={a}";
+    must_succeed("the last release", put_last(&["c", nodes]));
+    must_succeed("an upgrade", put(&["c", nodes]));
+    must_succeed("a downgrade", put_last(&["c", DRY, nodes]));
+
+    // The default lock of a new release has a reference, which an upgrade keeps and compares by its value.
+    let running_lock = || {
+        let path = "jsonpath={..env[?(@.name=='REDLEADER_LOCK')].value}";
+        cluster.kubectl(&["get", "-n", NAMESPACE, "deployment/d-redleader", "-o", path])
+    };
+    let reference = "redleader:$(POD_LOCK_NAMESPACE)/d-redleader";
+    for step in ["an install", "an upgrade"] {
+        must_succeed(step, put(&["d", nodes]));
+        assert_eq!(running_lock(), reference);
+    }
+    fails_with(&put(&["d", DRY, &lock("another")]), &["keep lock=redleader:values-running/d-redleader,"]);
+
+    // The last chart would not expand that reference, so a downgrade needs the name written out first.
+    fails_with(&put_last(&["d", DRY, &lock(reference)]), &["write the name itself"]);
+    must_succeed("the default lock, written out", put(&["d", &lock("redleader:values-running/d-redleader")]));
+    must_succeed("a downgrade", put_last(&["d", DRY, nodes]));
     cluster.kubectl(&["delete", "namespace", NAMESPACE, "--wait=false"]);
 }
 
