@@ -116,7 +116,7 @@ problems! {
         "check the clock of that host, or raise --clock-margin on all replicas";
     /// There is only one node. INFO need not show that its address can fail over.
     OneNode "few-nodes" Warning
-        "if it fails, there is no leader; if its address fails over, as with Sentinel, there can be two leaders"
+        "if it fails, there is no leader; if its address fails over in a network partition, there can be two leaders"
         "use 3 independent Redis nodes, adding one in each rollout, or check fencing tokens in your data store";
     /// There are only two nodes.
     FewNodes "few-nodes" Warning
