@@ -118,19 +118,21 @@ fn a_majority_of_clocks_that_jumps_ahead_ends_leadership_by_its_deadline() {
 #[ignore = "needs the clock shim"]
 fn after_a_jump_a_partitioned_leader_overlaps_its_successor_until_its_deadline() {
     let clock = ShiftedClock::new(0, 0);
-    let server = Server::start(Flavour::Redis70, ServerOptions::new().clock(&clock));
-    let link = Proxy::start(&server.address());
-    let start = |who, url| ReplicaOptions::new(LOCK, who, &[url]).args(["--ttl=8s", "--renew-every=500ms"]).start();
-    let a = start("a", link.url());
+    // On a single node, a new replica would wait for the abandoned leadership (rule 29).
+    let servers = [(); 2].map(|()| Server::start(Flavour::Redis70, ServerOptions::new().clock(&clock)));
+    let (links, urls) = Proxy::before(&servers);
+    let timing = ["--ttl=8s", "--renew-every=500ms"];
+    let start = |who, urls: &[String]| ReplicaOptions::new(LOCK, who, urls).args(timing).start();
+    let a = start("a", &urls);
     let first = a.wait_elected(1, LONG);
 
-    link.set(Mode::Blackhole);
+    links.iter().for_each(|link| link.set(Mode::Blackhole));
     let partitioned_at = boot_ms();
     clock.set(HOUR, 0);
-    wait_until("the key has expired", SOON, || server.cli(&["EXISTS", LOCK]).int() == Some(0));
+    wait_until("the keys have expired", SOON, || servers.iter().all(|server| server.cli(&["GET", LOCK]).is_nil()));
 
     // A new replica has not seen the clock before, so it cannot detect the jump.
-    let b = start("b", server.url());
+    let b = start("b", &servers.each_ref().map(Server::url));
     let second = b.wait_elected(1, SOON);
     stays_true("both lead for longer than an extend interval", RENEW * 2, || a.leads() && b.leads());
     assert_safe!(second.number("token") > first.number("token"));
