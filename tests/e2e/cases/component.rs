@@ -303,7 +303,9 @@ fn neighbours(cluster: &Cluster) {
     let neighbour = render(package(), "two", &format!("{example}{adapted}{renamed}"));
     // The last release's kustomization works with the new component, and gets the policy as the changelog says.
     let policy_name = &example[example.find("  - target:").expect("a patch")..];
-    let upgraded = replaced(old_example, &[("app.yaml", &format!("app.yaml{LIMITS}"))]) + policy_name;
+    let with_limits = format!("app.yaml{LIMITS}");
+    let changes = [("app.yaml", with_limits.as_str()), (Released::newest().version, env!("CARGO_PKG_VERSION"))];
+    let upgraded = replaced(old_example, &changes) + policy_name;
     cluster.apply(&render(package(), "one", &upgraded));
     cluster.apply(&neighbour);
     let (second, other) = (leads_alone(&one, &first), leads_alone(&two, &Value::Null));
