@@ -1,6 +1,6 @@
 //! Checks that both charts find the namespace's Services and NetworkPolicies. No case starts a pod.
 //!
-//! tests/chart/other_objects.rs has the rules by which they judge these objects.
+//! tests/chart/other_objects.rs has the rules by which they check these objects.
 
 use std::path::Path;
 use std::process::Output;
