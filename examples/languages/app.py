@@ -21,7 +21,7 @@ def long_task(cancelled: threading.Event, token: int) -> None:
 if sys.argv[1:] == ["long"]:
     terminating = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: terminating.set())
-    while_leading("work", long_task, terminating)
+    while_leading("work", long_task, terminating, fast_handover=True)
     sys.exit()
 
 while True:

@@ -16,9 +16,6 @@ pub const PERIOD: Duration = Duration::from_secs(5);
 /// The heading of the recipe for a Django site without django-apscheduler.
 pub const MEMORY_RECIPE: &str = "A scheduler with its store in memory";
 
-const SOURCES: [&str; 5] =
-    ["pyproject.toml", "README.md", "LICENSE", "redleader_client/__init__.py", "redleader_client/py.typed"];
-
 /// Runs a shell command in which `pip` is that of the tests, and can reach no registry.
 #[track_caller]
 pub fn run_pip(directory: &Path, line: &str) {
@@ -36,7 +33,9 @@ pub fn run_pip(directory: &Path, line: &str) {
 pub fn installed() -> PathBuf {
     let sources = repository().join("clients/python");
     let mut hasher = DefaultHasher::new();
-    SOURCES.map(|file| std::fs::read(sources.join(file)).unwrap()).hash(&mut hasher);
+    for file in files_in(&sources).into_iter().chain(files_in(&sources.join("redleader_client"))) {
+        (file.file_name(), std::fs::read(&file).unwrap()).hash(&mut hasher);
+    }
     let directory = repository().join(format!("target/python-client/{:x}", hasher.finish()));
 
     std::fs::create_dir_all(&directory).unwrap();
@@ -47,6 +46,14 @@ pub fn installed() -> PathBuf {
         run_pip(&directory, "rm -rf new && pip install --target new ./*.whl && mv new installed");
     }
     directory.join("installed")
+}
+
+/// Returns the regular files of a directory, sorted by name.
+pub fn files_in(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).unwrap();
+    let mut files = Vec::from_iter(entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_file()));
+    files.sort();
+    files
 }
 
 /// Returns Python with the installed client, the web servers and the database driver.

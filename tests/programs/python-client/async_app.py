@@ -37,7 +37,7 @@ async def long_task(token: int) -> None:
 async def main() -> None:
     terminating = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminating.set)
-    async with async_while_leading("work", long_task):
+    async with async_while_leading("work", long_task, fast_handover=True):
         await terminating.wait()
 
 

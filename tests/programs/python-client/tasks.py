@@ -66,7 +66,7 @@ class Threads(Case):
         self.assertEqual((result.returncode, result.stdout, result.stderr), (0, "cancelled\n", ""))
 
     def test_start_while_leading_logs_an_exit_and_calls_again(self):
-        with self.assertLogs("redleader_client") as log:
+        with self.assertLogs("redleader_client", "ERROR") as log:
             stop = self.start(lambda *_: sys.exit(3))
             wait_until(lambda: len(log.records) >= 2)
             stop()
@@ -89,7 +89,7 @@ class Threads(Case):
                 while_leading(self.name, task, threading.Event())
 
     def test_a_hidden_async_def_is_logged(self):
-        with self.assertLogs("redleader_client") as log:
+        with self.assertLogs("redleader_client", "ERROR") as log:
             stop = self.start(lambda cancelled, token: idle_async(token))
             wait_until(lambda: log.records)
             stop()
