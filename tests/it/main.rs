@@ -97,19 +97,25 @@ mod http {
     mod endpoints;
     mod languages;
     mod leadership_file;
+    mod named_work;
     mod open_connections;
     mod page_chromium;
     mod readiness;
     mod ready_standby;
     mod singleton;
     mod validity;
+    mod withdrawal;
 }
 
 /// The package in clients/python. Its tasks are also tested as a sample in `http::languages`.
 mod python_client {
+    mod faults;
     mod install;
     mod recipes;
     mod rules;
+    mod testing;
+    mod versions;
+    mod work;
 }
 
 /// The subcommands other than `run`, and their advice.
@@ -168,6 +174,7 @@ mod monitoring {
     pub mod prometheus_rules;
     mod prometheus_scrapes;
     mod prometheus_story;
+    mod prometheus_work;
     mod shutdown_log;
 }
 

@@ -56,6 +56,8 @@ bugs! {
     RecoveryWithoutApp
     RecoveryForgetsPromise
     ReleaseBreaksPromise
+    WithdrawableHidesPromise
+    WithdrawAnyToken
     NotReadyLeaderStays
     AppCooldownStays
     DoubleExpiryWait

@@ -56,7 +56,7 @@ pub enum Request {
     /// Campaign again after [`Request::Drain`], and end the cooldown of a [`Request::Resign`].
     Undrain,
     /// Check the lock now, because a user or a held request is waiting for the next leader. This does not shorten the
-    /// back-off after a lost attempt.
+    /// back-off after a lost attempt. Like any input, it also continues a step-down whose promise was withdrawn.
     Check,
     /// The app's health.
     Health(bool),

@@ -90,6 +90,8 @@ mutants! {
         AppCooldownStays: "a replica whose app has recovered stays in its cooldown while another one leads",
         RecoveryWithoutApp: "a restarted sidecar recovers its lock although its app is down",
         ReleaseBreaksPromise: "a release ignores the validity that the app was given",
+        WithdrawableHidesPromise: "a promise is not recorded while a withdrawable one covers it",
+        WithdrawAnyToken: "a withdrawal from an earlier leadership ends a promise",
         RecoveryForgetsPromise: "a restarted sidecar ignores the validity that the dead process promised",
     }
     Gap {

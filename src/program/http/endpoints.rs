@@ -1,5 +1,6 @@
 //! The state shared by all handlers, and helpers for the routes on `--listen` and `--control`.
 
+use std::borrow::Cow;
 use std::future::ready;
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -59,10 +60,15 @@ pub(super) fn leader(endpoints: &Endpoints) -> Response {
     json(&Report::current(&endpoints.reporter, &endpoints.watch))
 }
 
+/// Returns the first value of a query parameter.
+pub(super) fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<Cow<'a, str>> {
+    let mut parameters = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+    parameters.find(|(key, _)| key == name).map(|(_, value)| value)
+}
+
 /// Calls `answer` with the maximum validity from the query parameter `for`, which is unlimited by default.
 pub(super) fn with_validity(watch: &Watch, uri: &Uri, answer: impl FnOnce(Duration) -> Response) -> Response {
-    let mut parameters = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
-    match parameters.find(|(key, _)| key == "for").map(|(_, value)| duration::parse(&value)) {
+    match parameter(uri, "for").map(|value| duration::parse(&value)) {
         None => answer(Duration::MAX),
         Some(Ok(limit)) => {
             warn_if_unattainable(watch, limit);

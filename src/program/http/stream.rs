@@ -80,7 +80,7 @@ impl Feed {
     }
 
     fn event(&self) -> String {
-        let report = Report::promised(&self.reporter, &self.watch, self.validity);
+        let report = Report::promised(None, &self.reporter, &self.watch, self.validity);
         format!("data: {}\n", Lines::json(&report))
     }
 }

@@ -250,7 +250,7 @@ async fn each_path_answers_in_each_state() {
 
 #[tokio::test]
 async fn the_report_always_has_every_field() {
-    const FIELDS: [&str; 17] = [
+    const FIELDS: [&str; 18] = [
         "bootId",
         "foreignHolder",
         "holder",
@@ -268,6 +268,7 @@ async fn the_report_always_has_every_field() {
         "token",
         "validForMs",
         "validUntilBootMs",
+        "workError",
     ];
     let mut with_grants = leading_for(60 * SECOND);
     with_grants.nodes[0].lease = Some(clock::now() + 60 * SECOND);

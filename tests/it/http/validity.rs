@@ -11,13 +11,13 @@ use test_support::{
 };
 
 const TIMERS: [&str; 4] = ["--ttl", "3s", "--node-timeout", "600ms"];
-const WAITING: &str = "waiting for the promised validity";
+pub(super) const WAITING: &str = "waiting for the promised validity";
 
-fn options(nodes: &Servers, identity: &str) -> ReplicaOptions {
+pub(super) fn options(nodes: &Servers, identity: &str) -> ReplicaOptions {
     ReplicaOptions::new(&format!("validity-{}", nodes[0].port()), identity, &nodes.urls()).args(TIMERS)
 }
 
-fn with_standby(nodes: &Servers, leader: ReplicaOptions) -> (Replica, Replica) {
+pub(super) fn with_standby(nodes: &Servers, leader: ReplicaOptions) -> (Replica, Replica) {
     let leader = leader.start();
     leader.wait_elected(1, LONG);
     let standby = options(nodes, "standby").start();
@@ -25,12 +25,12 @@ fn with_standby(nodes: &Servers, leader: ReplicaOptions) -> (Replica, Replica) {
     (leader, standby)
 }
 
-fn report(replica: &Replica, path: &str) -> Json {
+pub(super) fn report(replica: &Replica, path: &str) -> Json {
     serde_json::from_str(&replica.get(path).unwrap().body).unwrap()
 }
 
 #[track_caller]
-fn assert_elected_after(standby: &Replica, valid_until: u64) {
+pub(super) fn assert_elected_after(standby: &Replica, valid_until: u64) {
     let elected = standby.wait_elected(1, LONG).at();
     assert_safe!(elected >= valid_until, "elected at {elected}, while an app may work until {valid_until}");
 }

@@ -1,6 +1,6 @@
 //! A model checker that searches the smallest case exhaustively: three nodes, two candidates, messages that arrive late
-//! or never, a node that restarts empty, and a leader that resigns. It runs the real core and links against the
-//! simulator's model of the Lua scripts.
+//! or never, a node that restarts empty, a leader that resigns, and an app that withdraws its promise. It runs the
+//! real core and links against the simulator's model of the Lua scripts.
 //!
 //! `make model` runs an optimised build. `cargo test -p model-checker` uses smaller bounds.
 
@@ -12,5 +12,6 @@
     reason = "a test may panic and print, and nothing here is anyone's API"
 )]
 
+mod app;
 mod search;
 mod world;

@@ -12,11 +12,13 @@ fn started() -> std::time::Instant {
     std::time::Instant::now()
 }
 
-const SAFETY: &str = "at most one leader, tokens strictly increase, no leadership after its deadline";
+const SAFETY: &str =
+    "at most one leader, tokens strictly increase, no leadership after its deadline or during another's promise";
 
 const HAS_LEADER: &str = "a candidate leads";
 const LEADS_AFTER_DATA_LOSS: &str = "a node has lost its data and a candidate leads";
 const SECOND_ELECTION: &str = "there has been a second leadership";
+const WITHDRAWAL: &str = "a withdrawal has ended a promise that a step-down was waiting for";
 
 impl Model for Case {
     type State = World;
@@ -43,6 +45,7 @@ impl Model for Case {
                 world.restarts > 0 && (0..2).any(|slot| case.is_leading(world, slot))
             }),
             Property::sometimes(SECOND_ELECTION, |_, world: &World| world.wins > 1),
+            Property::sometimes(WITHDRAWAL, |_, world: &World| world.has_withdrawn),
         ]
     }
 }
@@ -71,23 +74,33 @@ fn search(name: &str, bounds: Bounds, mutant: Option<Mutant>) -> SearchResult {
         "model",
         &format!(
             "{name}: {states} distinct states, {} transitions, depth {}, in {:.0} s; {end}: 3 nodes, 2 candidates, {} ms, {} \
-         arbitrarily delayed messages, {} empty restarts, {} resignations",
+         arbitrarily delayed messages, {} empty restarts, {} resignations, {} promises",
             checker.state_count() - 1,
             checker.max_depth(),
             began.elapsed().as_secs_f64(),
             bounds.horizon / 1000,
             bounds.held,
             bounds.restarts,
-            bounds.resigns
+            bounds.resigns,
+            bounds.promises
         ),
     );
     SearchResult { states, violation, reached: discoveries.into_keys().collect() }
 }
 
-/// Returns three cases: the first elections, with more delayed messages; a long leadership, with extends and expiries;
-/// and a leader that resigns.
-fn cases() -> [(&'static str, Bounds); 3] {
-    let bounds = |horizon: u64, held, restarts, resigns| Bounds { horizon: horizon * 1000, held, restarts, resigns };
+/// A search in which the first candidate can lead twice, so that its withdrawal can reach a later leadership.
+const WITHDRAWALS: Bounds = Bounds { horizon: 400_000, held: 0, restarts: 0, resigns: 3, promises: 2 };
+
+/// Returns four cases: the first elections, with more delayed messages; a long leadership, with extends and expiries;
+/// a leader that resigns; and an app that withdraws its promise.
+fn cases() -> [(&'static str, Bounds); 4] {
+    let bounds = |horizon: u64, held, restarts, resigns| Bounds {
+        horizon: horizon * 1000,
+        held,
+        restarts,
+        resigns,
+        promises: 0,
+    };
     let is_short = setting("SOAK").as_deref() == Some("short");
     let scale = if is_short { Some("ci".to_owned()) } else { setting("SCALE") };
     let [first_elections, long_leadership, resigns] = match scale.as_deref() {
@@ -96,7 +109,12 @@ fn cases() -> [(&'static str, Bounds); 3] {
         Some("soak") => [bounds(400, 2, 1, 0), bounds(5_000, 1, 1, 0), bounds(450, 1, 1, 1)],
         Some(other) => panic!("SCALE must be ci or soak, not {other}"),
     };
-    [("first elections", first_elections), ("a long leadership", long_leadership), ("a leader resigns", resigns)]
+    [
+        ("first elections", first_elections),
+        ("a long leadership", long_leadership),
+        ("a leader resigns", resigns),
+        ("an app withdraws its promise", WITHDRAWALS),
+    ]
 }
 
 #[test]
@@ -108,6 +126,7 @@ fn the_smallest_cluster_satisfies_all_invariants() {
         let mut wanted = vec![HAS_LEADER];
         wanted.extend((bounds.restarts > 0).then_some(LEADS_AFTER_DATA_LOSS));
         wanted.extend((bounds.resigns > 0).then_some(SECOND_ELECTION));
+        wanted.extend((bounds.promises > 0).then_some(WITHDRAWAL));
         for what in wanted {
             assert!(found.reached.contains(&what), "{name}: there is no state in which {what}");
         }
@@ -121,7 +140,7 @@ fn the_smallest_cluster_satisfies_all_invariants() {
 
 #[test]
 fn without_quarantine_the_search_finds_two_leaders() {
-    let bounds = Bounds { horizon: 250_000, held: 1, restarts: 1, resigns: 0 };
+    let bounds = Bounds { horizon: 250_000, held: 1, restarts: 1, resigns: 0, promises: 0 };
     let (what, steps) = search("without quarantine", bounds, Some(Mutant::NoQuarantine))
         .violation
         .expect("the mutant causes a violation");

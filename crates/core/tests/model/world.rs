@@ -14,6 +14,7 @@ use redleader_core::request::Request;
 use redleader_core::timing::{Timing, TimingConfig};
 use redleader_core::{Action, Core, CoreConfig, LockConfig};
 
+use crate::app::{self, App, AppStep};
 use test_model::clock::Clock;
 use test_model::mutant::Mutant;
 use test_model::node::{NEVER, NodeState, State as LockState, apply};
@@ -37,6 +38,8 @@ pub struct Bounds {
     pub held: u8,
     pub restarts: u8,
     pub resigns: u8,
+    /// The number of promises that the first candidate's app may get.
+    pub promises: u8,
 }
 
 /// The complete state at one instant. Unchanged parts are shared between states.
@@ -49,6 +52,11 @@ pub struct World {
     pub holds: u8,
     pub restarts: u8,
     pub resigns: u8,
+    /// The app of the first candidate.
+    pub app: App,
+    pub promises: u8,
+    /// True once a withdrawal has ended a promise that a step-down was waiting for.
+    pub has_withdrawn: bool,
     pub last_token: Token,
     pub wins: u8,
     /// The invariant that this state violates, if any.
@@ -106,6 +114,9 @@ pub enum Step {
     Timer(usize),
     RestartEmpty(NodeIndex),
     Resign(usize),
+    App(AppStep),
+    /// The app's withdrawal arrives, perhaps late or again.
+    Withdraw(Token),
 }
 
 /// The parameters that all states share.
@@ -174,6 +185,9 @@ impl Case {
             holds: 0,
             restarts: 0,
             resigns: 0,
+            app: App::default(),
+            promises: 0,
+            has_withdrawn: false,
             last_token: 0,
             wins: 0,
             violation: None,
@@ -213,8 +227,16 @@ impl Case {
             }
         }
 
-        // Time advances only when nothing is left to send, and only to the earliest timer.
+        // The app acts only when nothing is left to send, which keeps the search small.
         let is_quiet = (0..CANDIDATES).all(|slot| world.next_written(slot).is_none());
+        if is_quiet && self.bounds.promises > 0 {
+            let is_allowed = |step: &&AppStep| **step == AppStep::EndTask || world.promises < self.bounds.promises;
+            let possible = world.app.steps(&world.candidates[0].core, self.now(world, 0));
+            steps.extend(possible.iter().filter(is_allowed).copied().map(Step::App));
+            steps.extend(world.app.withdrawal.map(Step::Withdraw));
+        }
+
+        // Time advances only when nothing is left to send, and only to the earliest timer.
         let timers = [0, 1].map(|slot| self.timer(world, slot));
         let next = timers.into_iter().flatten().min();
         for (slot, timer) in timers.into_iter().enumerate() {
@@ -244,6 +266,17 @@ impl Case {
                 world.resigns += 1;
                 let request = Request::Resign { reason: StepDown::Resign, cooldown: TTL / 10 };
                 self.turn(&mut world, slot, |core, now| core.handle_request(now, &request));
+            }
+            Step::App(step) => {
+                world.promises += u8::from(step != AppStep::EndTask);
+                let now = self.now(&world, 0);
+                world.app.apply(step, &mut Arc::make_mut(&mut world.candidates[0]).core, now);
+            }
+            Step::Withdraw(token) => {
+                if Arc::make_mut(&mut world.candidates[0]).core.withdraw(app::ID, token) {
+                    world.has_withdrawn = true;
+                    self.turn(&mut world, 0, |core, now| core.handle_request(now, &Request::Check));
+                }
             }
         }
         for slot in 0..CANDIDATES {
@@ -370,6 +403,9 @@ impl Case {
 
         if (0..CANDIDATES).filter(|slot| self.is_leading(world, *slot)).count() > 1 {
             world.violation = Some("two leaders");
+        }
+        if self.is_leading(world, 1) && world.app.works(self.now(world, 0)) {
+            world.violation = Some("a candidate leads while the other's app relies on a promise");
         }
 
         // The links learn the current attempt first, because they drop the requests of any other.

@@ -3,7 +3,7 @@
 //!
 //! Each history alternates between a burst of random faults and a quiet period. In the quiet period a replica with a
 //! working app has to lead within the app grace plus one TTL. No replica may ever be elected while another replica's
-//! app relies on a validity.
+//! app relies on a validity, whatever happens to the withdrawals of its tasks.
 
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use redleader_core::request::{Readiness, Request};
 use crate::candidate::Feed;
 use crate::contention;
 use crate::profile::micros;
+use crate::task::Task;
 use crate::trace::Trace;
 use crate::world::World;
 use test_model::figures::setting;
@@ -23,6 +24,8 @@ const BURSTS: usize = 6;
 const LINES: usize = 2000;
 /// The maximum interval between two reports of an app's state, in microseconds.
 const CHECK_EVERY: u64 = 250_000;
+/// The validity that an app needs for a short unit of work.
+const CHECK_VALIDITY: Duration = Duration::from_secs(2);
 
 /// The state of an app, as its replica sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +88,10 @@ struct Simulation {
     world: World,
     rng: Rng64,
     apps: Vec<App>,
+    /// One task for each app, or none in this world.
+    tasks: Vec<Task>,
+    /// The values of `for` in the apps' ordinary requests. The long ones would cover every task's promise.
+    limits: &'static [Duration],
     source: Source,
 }
 
@@ -108,7 +115,10 @@ pub fn history(seed: u64) -> Result<u64, String> {
     }
 
     let apps = vec![App { state: State::Working, last_report: None, terminated: None, works_until: 0 }; replicas];
-    let mut simulation = Simulation { world, rng, apps, source };
+    let has_tasks = rng.permille(500);
+    let tasks = vec![Task::default(); if has_tasks { replicas } else { 0 }];
+    let limits: &[Duration] = if has_tasks { &[CHECK_VALIDITY] } else { &[CHECK_VALIDITY, Duration::MAX] };
+    let mut simulation = Simulation { world, rng, apps, tasks, limits, source };
     let result = simulation.run();
 
     for line in simulation.world.trace.last(LINES) {
@@ -217,6 +227,9 @@ impl Simulation {
                 self.report_change(slot);
                 self.read_validity(slot);
             }
+            for (slot, task) in self.tasks.iter_mut().enumerate() {
+                task.step(&mut self.world, &mut self.rng, slot);
+            }
         }
         Ok(is_done(self))
     }
@@ -225,7 +238,8 @@ impl Simulation {
     fn check_promises(&self) -> Result<(), String> {
         for (slot, app) in self.apps.iter().enumerate() {
             let is_superseded = Some(slot) != self.world.last_leader;
-            if is_superseded && self.world.now < app.works_until {
+            let task_works_until = self.tasks.get(slot).map_or(0, Task::works_until);
+            if is_superseded && self.world.now < app.works_until.max(task_works_until) {
                 return Err(format!("a replica is elected while the app of candidate {slot} believes its validity"));
             }
         }
@@ -270,9 +284,9 @@ impl Simulation {
             return;
         }
 
-        let limit = self.rng.pick(&[Duration::from_secs(2), Duration::MAX]);
+        let limit = self.rng.pick(self.limits);
         let until = now + validity.min(limit);
-        process.core.promise(until);
+        process.core.promise(until, None);
         app.works_until = app.works_until.max(candidate.clock.when(until.as_micros()));
     }
 

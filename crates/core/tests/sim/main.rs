@@ -29,6 +29,7 @@ mod readers;
 mod replication;
 mod run;
 mod shared;
+mod task;
 mod trace;
 mod wire;
 mod world;

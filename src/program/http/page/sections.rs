@@ -11,6 +11,7 @@ use crate::clock::Moment;
 use crate::driver::description::not_campaigning;
 use crate::driver::history::Change;
 use crate::metrics::proxy::{Outcome, ProxyMetrics};
+use crate::metrics::work::WorkStatus;
 use crate::program::http::endpoints::Endpoints;
 use crate::program::http::report::stamp;
 use crate::program::output::lines::{MAX_BYTES, line};
@@ -36,7 +37,7 @@ impl<'a> Sections<'a> {
     pub(super) fn render(&self) -> String {
         let app = self.endpoints.watch.app_fault().map(|fault| app(&fault)).unwrap_or_default();
         let proxy = self.endpoints.proxy.as_ref().map(|status| proxy(&status.metrics)).unwrap_or_default();
-        [self.leader(), self.replica(), app, self.backend(), proxy, self.history()].join("\n")
+        [self.leader(), self.replica(), app, self.backend(), self.work(), proxy, self.history()].join("\n")
     }
 
     /// Renders the holder of the lock. "Nobody leads" needs a quorum of free nodes as evidence.
@@ -157,6 +158,17 @@ impl<'a> Sections<'a> {
         )
     }
 
+    /// Renders the work that the app has named, if there is any.
+    fn work(&self) -> String {
+        let statuses = self.endpoints.metrics.work().statuses(&self.leadership, self.now);
+        if statuses.is_empty() {
+            return String::new();
+        }
+
+        let rows: String = statuses.iter().map(work_row).collect();
+        section("work", "Named work", &table(&["Name", "State", "Silence", "Limit"], &rows))
+    }
+
     /// Renders the changes of the leadership and of the nodes in one list, newest first.
     fn history(&self) -> String {
         let watch = &self.endpoints.watch;
@@ -209,12 +221,7 @@ impl<'a> Sections<'a> {
 
     /// Renders the age of a moment, with the exact time as its tooltip.
     fn time(&self, at: Moment) -> String {
-        let age = match self.now.since(at).as_secs() {
-            seconds @ ..120 => format!("{seconds} s"),
-            seconds @ ..7200 => format!("{} min", seconds / 60),
-            seconds @ ..172_800 => format!("{} h", seconds / 3600),
-            seconds => format!("{} days", seconds / 86_400),
-        };
+        let age = rounded(self.now.since(at));
         format!("<time datetime=\"{0}\" title=\"{0}\">{age} ago</time>", stamp(at, self.now))
     }
 }
@@ -228,6 +235,21 @@ fn app(AppFault { cause, failures, advice, .. }: &AppFault) -> String {
         content += &format!("<p>Fix: {}.</p>", escape(advice));
     }
     section("app", "Application", &content)
+}
+
+fn work_row(work: &WorkStatus) -> String {
+    let (class, state) = match work.silence {
+        None => ("faint", "standby"),
+        Some(silence) if silence > work.stalls_after => ("bad", "stalled"),
+        Some(_) if work.is_running => ("good", "running"),
+        Some(_) => ("faint", "not running"),
+    };
+    format!(
+        "<tr><th scope=\"row\">{}</th><td class=\"{class}\">{state}</td><td>{}</td><td>{}</td></tr>",
+        escape(&work.name),
+        work.silence.map(rounded).as_deref().unwrap_or("-"),
+        rounded(work.stalls_after)
+    )
 }
 
 fn proxy(proxy: &ProxyMetrics) -> String {
@@ -259,6 +281,16 @@ fn table(columns: &[&str], rows: &str) -> String {
 
 fn seconds(duration: Duration) -> String {
     format!("{:.1} s", duration.as_secs_f64())
+}
+
+/// Formats a duration in one unit, rounded down.
+fn rounded(duration: Duration) -> String {
+    match duration.as_secs() {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds @ ..7200 => format!("{} min", seconds / 60),
+        seconds @ ..172_800 => format!("{} h", seconds / 3600),
+        seconds => format!("{} days", seconds / 86_400),
+    }
 }
 
 /// Formats an identity as the subject of a sentence, so that a replica named `nobody` does not read as "no leader".

@@ -1,6 +1,7 @@
 //! Tests the start and the release of a step-down, which is final once a reader can have seen it (rules 12 and 27).
 
 use super::*;
+use crate::promise::{MAX_WITHDRAWABLE, PromiseId};
 
 /// Returns a leader that was paused during an extend, until its work had to stop.
 fn paused_leader() -> Harness {
@@ -94,7 +95,7 @@ fn a_successful_extend_resets_the_count_of_failed_extends() {
 fn a_shutdown_during_a_step_down_releases_the_lock_when_the_promised_validity_ends() {
     let config = TimingConfig { handover_delay: ms(400), ..TimingConfig::with_ttl(ms(1000)) };
     let mut harness = Harness::with(3, false, &config).lead();
-    harness.core.promise(harness.now + ms(200));
+    harness.core.promise(harness.now + ms(200), None);
 
     harness.request(&Request::Yield { to: None });
     harness.request(&Request::Shutdown);
@@ -105,4 +106,68 @@ fn a_shutdown_during_a_step_down_releases_the_lock_when_the_promised_validity_en
     // The longer handover delay no longer applies.
     harness.sleep(ms(1));
     assert_eq!(harness.released().len(), 3);
+}
+
+/// Returns a leader that has made these promises, with their times in milliseconds, and then resigned.
+fn resigned_with(promises: &[(u64, Option<u64>)], handover_delay: Duration) -> (Harness, Token) {
+    let config = TimingConfig { handover_delay, ..TimingConfig::with_ttl(ms(8000)) };
+    let mut harness = Harness::with(3, false, &config).lead();
+    for (time, id) in promises {
+        harness.core.promise(harness.now + ms(*time), id.map(PromiseId));
+    }
+
+    let token = harness.core.belief().unwrap().token;
+    harness.request(&Request::Yield { to: None });
+    (harness, token)
+}
+
+#[track_caller]
+fn assert_released_after(harness: &mut Harness, time: u64) {
+    harness.request(&Request::Check);
+    harness.sleep(ms(time - 1));
+    assert_eq!(harness.released(), []);
+    harness.sleep(ms(1));
+    assert_eq!(harness.released().len(), 3);
+}
+
+#[test]
+fn a_withdrawal_of_the_last_promise_releases_the_lock_at_once() {
+    let (mut harness, token) = resigned_with(&[(400, Some(1)), (400, Some(2))], Duration::ZERO);
+    assert!(harness.core.withdraw(PromiseId(1), token));
+    assert!(!harness.core.withdraw(PromiseId(1), token), "a repeated withdrawal must not wake the election");
+    harness.request(&Request::Check);
+    assert_eq!(harness.released(), []);
+
+    assert!(harness.core.withdraw(PromiseId(2), token));
+    harness.request(&Request::Check);
+    assert_eq!(harness.released().len(), 3);
+}
+
+#[test]
+fn a_promise_runs_out_unless_its_own_id_and_token_withdraw_it() {
+    let (mut harness, token) = resigned_with(&[(400, Some(1)), (100, Some(1))], Duration::ZERO);
+    assert!(!harness.core.withdraw(PromiseId(2), token));
+    assert!(!harness.core.withdraw(PromiseId(1), token - 1));
+    assert_released_after(&mut harness, 400);
+}
+
+#[test]
+fn a_withdrawal_leaves_a_shorter_ordinary_promise_and_the_handover_delay() {
+    let (mut harness, token) = resigned_with(&[(400, Some(1)), (200, None)], Duration::ZERO);
+    assert!(harness.core.withdraw(PromiseId(1), token));
+    assert_released_after(&mut harness, 200);
+
+    let (mut harness, token) = resigned_with(&[(400, Some(1))], ms(300));
+    assert!(harness.core.withdraw(PromiseId(1), token));
+    assert_released_after(&mut harness, 300);
+}
+
+#[test]
+fn a_promise_beyond_the_limit_is_kept_as_an_ordinary_one() {
+    let ids = 0..=MAX_WITHDRAWABLE as u64;
+    let promises: Vec<_> = ids.clone().map(|id| (400, Some(id))).collect();
+    let (mut harness, token) = resigned_with(&promises, Duration::ZERO);
+
+    assert_eq!(ids.filter(|id| harness.core.withdraw(PromiseId(*id), token)).count(), MAX_WITHDRAWABLE);
+    assert_released_after(&mut harness, 400);
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use redleader_core::event::StepDown;
 use redleader_core::name::Owner;
+use redleader_core::promise::PromiseId;
 use redleader_core::reply::Kind;
 use redleader_core::request::Request;
 
@@ -90,11 +91,12 @@ impl Scene {
         self.request(leader, Request::Resign { reason: StepDown::Resign, cooldown });
     }
 
-    /// Lets the leader report a random validity to its app, and returns that validity.
+    /// Lets the leader report a random validity to its app, and returns that validity. Any withdrawal is lost.
     fn promise(&mut self, leader: usize) -> u64 {
         let validity = self.rng.pick(&[0, self.timers.ttl / 10, self.timers.ttl / 2]);
         let until = self.world.clock_now(leader) + Duration::from_micros(validity);
-        self.world.candidates[leader].process.iter_mut().for_each(|process| process.core.promise(until));
+        let id = self.rng.pick(&[None, Some(PromiseId(1))]);
+        self.world.candidates[leader].process.iter_mut().for_each(|process| process.core.promise(until, id));
         validity
     }
 
