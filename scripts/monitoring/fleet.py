@@ -1,7 +1,7 @@
 """The Fleet dashboard, which shows all locks."""
 
-from grafana import (Json, Panel, Queries, Visual, bars, dashboard, label_variable, mappings, override, stat,
-                     thresholds, timeline, visualize)
+from grafana import (Column, Json, Panel, Queries, Visual, bars, dashboard, label_variable, mappings, stat,
+                     state_column, table, thresholds, timeline)
 from promql import LOCK, Scope, counted_elections, elections, growth, mean_rate, per_lock, relabel, rises, total
 from states import (BACKEND_STATES, HEALTHY, LEADER, LEADER_NOT_READY, LEADER_NOT_SCRAPED, LOCK_STATES, NO_LEADER,
                     NO_REPLICAS, OTHER_ELECTOR, TWO_LEADERS, UNKNOWN, WARNING, LockState, backend_state, in_state,
@@ -56,7 +56,7 @@ def holder() -> str:
     return f"group by ({LOCK}, holder) ({listed})"
 
 
-def table() -> Visual:
+def lock_table() -> Visual:
     token = per_lock(ALL.lock("fencing_token"), "max")
     queries = {
         "State": lock_state(SIGNALS),
@@ -71,38 +71,27 @@ def table() -> Visual:
     selection = "".join(f"&var-{name.lower()}=${{__data.fields.{name}:percentencode}}"
                         for name in ("Cluster", "Namespace", "Lock"))
     url = "/d/redleader-overview?${__url_time_range}&var-datasource=${datasource}" + selection
-    filled = {"type": "color-background", "mode": "basic"}
     # Grafana 11.6 and 12.0 read `wrapText` from the cell options.
     text = {"unit": "string", "custom.wrapText": True, "custom.cellOptions": {"type": "auto", "wrapText": True}}
     number = {"custom.filterable": False}
-    # Each column has its field in the merged results, its heading and its settings. Names wrap, because replicas differ
-    # only in the last characters of theirs. The widths fit a window of 1440 pixels.
-    columns: list[tuple[str, str, Json]] = [
-        ("Value #A", "State", {"mappings": mappings(LOCK_STATES), "custom.cellOptions": filled, "custom.width": 210}),
-        ("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.width": 220}),
-        ("namespace", "Namespace", {**text, "custom.width": 120}),
-        ("holder", "Holder", {**text, "custom.minWidth": 220, "custom.inspect": True}),
-        ("Value #C", "Backend", {"mappings": mappings(BACKEND_STATES), "noValue": "Unknown",
-                                 "custom.cellOptions": {"type": "color-text"}, "custom.width": 170}),
-        ("Value #D", "Leader since", {**number, "unit": "dateTimeFromNow", "custom.width": 135}),
-        ("Value #E", "Extend latency", {**number, "unit": "s", "decimals": 1, "custom.width": 120}),
-        ("Value #F", "Elections (1 h)", {**number, "custom.width": 115}),
-        ("Value #G", "Replicas", {**number, "custom.width": 80}),
-        ("cluster", "Cluster", text),
+    # Names wrap, because replicas differ only in the last characters of theirs. The widths fit a window of 1440 pixels.
+    columns = [
+        state_column(LOCK_STATES),
+        Column("lock", "Lock", {**text, "links": [{"title": "Overview", "url": url}], "custom.width": 220}),
+        Column("namespace", "Namespace", {**text, "custom.width": 120}),
+        Column("holder", "Holder", {**text, "custom.minWidth": 220, "custom.inspect": True}),
+        Column("Value #C", "Backend", {"mappings": mappings(BACKEND_STATES), "noValue": "Unknown",
+                                       "custom.cellOptions": {"type": "color-text"}, "custom.width": 170}),
+        Column("Value #D", "Leader since", {**number, "unit": "dateTimeFromNow", "custom.width": 135}),
+        Column("Value #E", "Extend latency", {**number, "unit": "s", "decimals": 1, "custom.width": 120}),
+        Column("Value #F", "Elections (1 h)", {**number, "custom.width": 115}),
+        Column("Value #G", "Replicas", {**number, "custom.width": 80}),
+        Column("cluster", "Cluster", text),
     ]
-    organize = {
-        "excludeByName": {"Time": True, "Value #B": True},
-        "indexByName": {name: index for index, (name, _, _) in enumerate(columns)},
-        "renameByName": {name: heading for name, heading, _ in columns},
-    }
-    return visualize(
+    return table(
         Panel(6, "Locks, worst first", 24, 12, "A lock stays listed for a day after its last replica is gone. Of two "
               "leaders, the later one is named. Extend latency is the average of five minutes."),
-        "table", queries,
-        {**thresholds(UNKNOWN), "unit": "none", "custom": {"align": "left", "filterable": True, "minWidth": 90}},
-        {"cellHeight": "sm", "sortBy": [{"displayName": name, "desc": True} for name in ("State", "Backend")]},
-        overrides=[override(heading, settings) for _, heading, settings in columns],
-        transformations=[{"id": "merge", "options": {}}, {"id": "organize", "options": organize}],
+        queries, columns, worst_first=("State", "Backend"), hidden=("Value #B",),
     )
 
 
@@ -128,4 +117,4 @@ def build() -> Json:
     variables = [label_variable(label, description, ALL.targets[:index], multi=True)
                  for index, (label, description) in enumerate(labels.items())]
     return dashboard("Fleet", "The state, holder and backend health of all locks.", link_to="Overview",
-                     variables=variables, panels=[*counts(), table(), *history()])
+                     variables=variables, panels=[*counts(), lock_table(), *history()])

@@ -44,6 +44,15 @@ class Row:
     panels: Sequence[Visual]
 
 
+@dataclass(frozen=True)
+class Column:
+    """A column of a table. `field` is its name in the merged results: a label, or "Value #A" for the first query."""
+
+    field: str
+    heading: str
+    settings: Json
+
+
 def fixed(colour: str) -> Json:
     return {"mode": "fixed", "fixedColor": colour}
 
@@ -135,6 +144,29 @@ def timeline(panel: Panel, queries: Queries, states: Iterable[State], *, empty: 
         # Grafana reserves room for the page selector even if there is only one page.
         options["perPage"] = 20
     return visualize(panel, "state-timeline", queries, config, options, interval="15s", maxDataPoints=200)
+
+
+def table(panel: Panel, queries: Queries, columns: Sequence[Column], *, worst_first: Sequence[str],
+          hidden: Sequence[str] = (), **defaults: object) -> Visual:
+    """Shows one row for each set of labels. The columns with the headings `worst_first` sort the rows."""
+    custom = {"align": "left", "filterable": True, "minWidth": 90}
+    config: Json = {**thresholds(UNKNOWN), "unit": "none", "custom": custom, **defaults}
+    options = {"cellHeight": "sm", "sortBy": [{"displayName": heading, "desc": True} for heading in worst_first]}
+    organize = {
+        "excludeByName": {field: True for field in ("Time", *hidden)},
+        "indexByName": {column.field: index for index, column in enumerate(columns)},
+        "renameByName": {column.field: column.heading for column in columns},
+    }
+    return visualize(panel, "table", queries, config, options,
+                     overrides=[override(column.heading, column.settings) for column in columns],
+                     transformations=[{"id": "merge", "options": {}}, {"id": "organize", "options": organize}])
+
+
+def state_column(states: Iterable[State]) -> Column:
+    """Shows the first query's codes as filled cells."""
+    filled = {"type": "color-background", "mode": "basic"}
+    settings = {"mappings": mappings(states), "custom.cellOptions": filled, "custom.width": 210}
+    return Column("Value #A", "State", settings)
 
 
 def arrange(panels: Sequence[Visual], top: int) -> tuple[list[Json], int]:

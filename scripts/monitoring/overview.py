@@ -1,10 +1,10 @@
 """The Overview dashboard, which shows one lock."""
 
-from grafana import (DATASOURCE, Json, Panel, Row, Visual, bars, dashboard, fixed, label_variable, lines, mappings,
-                     override, shades, stat, thresholds, timeline)
+from grafana import (DATASOURCE, Column, Json, Panel, Row, Visual, bars, dashboard, fixed, label_variable, lines,
+                     mappings, override, shades, stat, state_column, table, thresholds, timeline)
 from promql import REDIS, TARGET, Scope, growth, mean, mean_rate, merged, per_replica, quantile, relabel, total
 from states import (BACKEND_STATES, FAILURE, HEALTHY, LOCK_STATES, NO_REPLICAS, UNKNOWN, WARNING, State, backend_state,
-                    former_leaders, raw_signals, unready_leaders, worst_lock_state)
+                    former_leaders, latest_leader, raw_signals, unready_leaders, worst_lock_state)
 
 # Grafana does not escape a single-value variable for a regular expression, so those are matched with `=`.
 CLUSTER, NAMESPACE, JOB, NAME = 'cluster="$cluster"', 'namespace="$namespace"', 'job=~"$job"', 'lock="$lock"'
@@ -25,6 +25,9 @@ LEADS = State(11, "Leader", HEALTHY)
 LEADS_UNREADY = State(LEADS.code + 1, "Not ready", FAILURE)
 NODE_STATES = (State(0, "Available", HEALTHY), State(1, "In quarantine", WARNING),
                State(2, "Unavailable to some replicas", NEUTRAL), State(3, "Unavailable", FAILURE))
+# Work that checks only at each tick of a schedule is not running between them, so that alone is no fault.
+WORK_STATES = (State(0, "Running", HEALTHY), State(1, "Not running", NEUTRAL), State(2, "Stalled", FAILURE),
+               State(3, "Stalled, not running", FAILURE))
 
 
 def events(labels: str, counter: str, *matchers: str) -> str:
@@ -192,6 +195,32 @@ def history() -> list[Visual]:
     ]
 
 
+def named_work() -> Visual:
+    def of_leader(series: str) -> str:
+        # After a handover, the previous leader's last sample still has its work.
+        return f"max by (work) (({series}) and on ({TARGET}) {latest_leader(ALL)})"
+
+    silence = ALL.lock("work_silence_seconds")
+    limit = ALL.lock("work_stalls_after_seconds")
+    queries = {
+        "State": of_leader(f"2 * ({silence} > bool {limit}) + 1 - {ALL.lock('work_running')}"),
+        "Silence": of_leader(silence),
+        "Limit": of_leader(limit),
+    }
+
+    duration = {"unit": "s", "decimals": 1, "custom.filterable": False}
+    columns = [
+        state_column(WORK_STATES),
+        Column("work", "Work", {"unit": "string", "custom.minWidth": 520}),
+        Column("Value #B", "Silence", duration),
+        Column("Value #C", "Limit", duration),
+    ]
+    return table(Panel(41, "Named work", 24, 7, "The work that the leader's app has named with stalls_after. It is "
+                       "running if a process has asked for it within 5 s. Its silence is the time since its last "
+                       "progress or the election, and it is stalled while that exceeds its limit."),
+                 queries, columns, worst_first=("State",), noValue="No leader reports named work")
+
+
 def leadership() -> list[Visual]:
     unready = PODS.lock("unready")
     versions = f"{PODS.replica('build_info')} and on ({TARGET}) {PODS.lock('is_leader')}"
@@ -310,6 +339,7 @@ def build() -> Json:
         "titleFormat": "{{pod}} leads {{lock}}", "textFormat": "elected", "tagKeys": "lock",
     }
     rows = [
+        Row(40, "Work", [named_work()]),
         Row(8, "Leadership", leadership()),
         Row(14, "Extends and backend requests", extends() + backend()),
         Row(19, "Eviction and clocks (Redis backend only)", redis_nodes()),

@@ -79,6 +79,20 @@ fn excluding_an_alert_drops_its_parts_and_keeps_the_released_records() {
     }
 }
 
+/// Prometheus drops all alerts of a rule if two of them have the same labels.
+#[test]
+#[ignore = "needs Helm"]
+fn an_additional_label_does_not_replace_one_that_an_alert_groups_by() {
+    for (label, owner) in [("statefulset", "RedleaderNodesColocated"), ("work", "RedleaderWorkStalled")] {
+        let manifest = render_with(CHART.directory, &[format!("--set=rules.additionalRuleLabels.{label}=ours")]);
+        let manifest = manifest.unwrap();
+
+        let alerts = manifest.split("- alert: ").skip(1);
+        let unlabelled = alerts.filter(|alert| !alert.contains(&format!(" {label}: ours")));
+        assert_eq!(Vec::from_iter(unlabelled.filter_map(|alert| alert.split(' ').next())), [owner]);
+    }
+}
+
 #[test]
 #[ignore = "needs Python"]
 fn the_generated_rules_and_dashboards_are_up_to_date() {

@@ -34,8 +34,8 @@
   {{- end -}}
 
   {{- $groupings := regexFindAll "by \\([^)]*\\)" .file -1 | join "" | replace "by (cluster" .clusterLabel -}}
-  {{- /* `statefulset` is allowed, because the one alert that needs this label keeps its own value. */ -}}
-  {{- range $label := without (regexFindAll "\\w+" $groupings -1) "statefulset" -}}
+  {{- /* `statefulset` and `work` are allowed, because the one alert that needs each keeps its own value. */ -}}
+  {{- range $label := without (regexFindAll "\\w+" $groupings -1) "statefulset" "work" -}}
     {{- if hasKey ($.additionalRuleLabels | default dict) $label -}}
       {{- fail (print "rules.additionalRuleLabels." $label ": the rules tell alerts apart by this label, "
         "and Prometheus drops all alerts of a rule if two have the same labels; "

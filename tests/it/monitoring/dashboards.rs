@@ -243,8 +243,8 @@ fn each_alert_has_a_runbook_and_each_runbook_an_alert() {
 #[test]
 fn no_annotation_prints_an_unfiltered_name() {
     let actions = RULES.split("{{ ").filter_map(|rest| Some(rest.split_once(" }}")?.0));
-    let prints_name =
-        |action: &&str| ["lock", "node", "holder"].iter().any(|name| action.starts_with(&format!("$labels.{name}")));
+    let labels = ["lock", "node", "holder", "work"];
+    let prints_name = |action: &&str| labels.iter().any(|name| action.starts_with(&format!("$labels.{name}")));
     let names: Vec<&str> = actions.filter(prints_name).collect();
     assert!(!names.is_empty() && names.iter().all(|action| action.contains("| reReplaceAll `[^")), "{names:#?}");
 }

@@ -100,6 +100,9 @@ impl Fixture {
             let pod = replica.identity();
             let nodes = if partitioned.contains(&pod) || pod.starts_with("ci") { 1.0 } else { 3.0 };
             let mut metrics = eventually(&format!("{pod} settles with leaders {leaders:?}"), PATIENCE, || {
+                if pod == "app-1" {
+                    replica.get("/leader?for=0s&work=relay&stallsAfter=1h").unwrap();
+                }
                 let metrics = replica.metrics();
                 let total = |name| sum(&metrics, name, &[]);
                 let has_role = if leaders.contains(&pod) {

@@ -29,6 +29,9 @@ rules.yaml) and optionally clusterLabel.
     "RedleaderNodeQuarantined" $thresholds.quarantined
     "RedleaderClockRateSuspicious" $thresholds.clockRate -}}
 
+  {{- /* Each of these labels tells the alerts of one rule apart, so no additional label may replace it there. */}}
+  {{- $ownLabels := dict "RedleaderNodesColocated" "statefulset" "RedleaderWorkStalled" "work" -}}
+
   {{- $excluded := include "redleader.internal.excludedRules" . | fromJsonArray -}}
   {{- $groups := list -}}
   {{- range (fromYaml .file).groups -}}
@@ -57,9 +60,8 @@ rules.yaml) and optionally clusterLabel.
             {{- $_ := set $rule "for" . -}}
           {{- end -}}
           {{- $labels := merge (dict) ($.additionalRuleLabels | default dict) .labels -}}
-          {{- if eq $name "RedleaderNodesColocated" -}}
-            {{- /* This label tells the alerts of two releases apart. */ -}}
-            {{- $_ := unset $labels "statefulset" -}}
+          {{- with get $ownLabels $name -}}
+            {{- $_ := unset $labels . -}}
           {{- end -}}
           {{- with get ($.severity | default dict) $name -}}
             {{- $_ := set $labels "severity" . -}}
