@@ -1,0 +1,95 @@
+//! A Python process of a pod, and the work that it has logged over its restarts.
+
+use std::process::Command;
+use std::sync::Arc;
+
+use rustix::process::Signal;
+
+use test_support::executions::{self, Execution};
+use test_support::python_client::python;
+use test_support::witness::{children, signal};
+use test_support::{LONG, Process, repository};
+
+/// The directory of the programs.
+pub const PROGRAMS: &str = "tests/programs/python-work";
+
+/// The command of an app, and the names of the work that it does.
+#[derive(Clone)]
+pub struct Program {
+    pub names: Vec<String>,
+    pub command: Arc<dyn Fn() -> Command + Send + Sync>,
+}
+
+impl Program {
+    /// Returns `worker.py` with these jobs and flags, on the current client.
+    pub fn worker(jobs: &str, flags: &str) -> Self {
+        let names = jobs.split(' ').map(|job| job.trim_end_matches(":fast").to_owned()).collect();
+        let arguments = format!("{jobs} {flags}");
+        let command = Arc::new(move || {
+            let mut command = python();
+            command.arg(repository().join(PROGRAMS).join("worker.py")).args(arguments.split_whitespace());
+            command
+        });
+        Self { names, command }
+    }
+}
+
+pub struct App {
+    pub process: Process,
+    pub program: Program,
+    pod: String,
+    url: String,
+    /// The work of its processes that have exited.
+    earlier: Vec<Execution>,
+}
+
+impl App {
+    /// Starts a program in a pod whose sidecar answers at `url`.
+    pub fn start(program: Program, pod: &str, url: String) -> Self {
+        let process = start_process(&program, pod, &url);
+        Self { process, program, pod: pod.to_owned(), url, earlier: Vec::new() }
+    }
+
+    /// Waits for the exit, starts the program again, and returns the exit code.
+    #[track_caller]
+    pub fn restart(&mut self) -> i32 {
+        let code = self.process.wait_exit(LONG);
+        self.earlier = self.executions();
+        self.process = start_process(&self.program, &self.pod, &self.url);
+        code
+    }
+
+    /// Returns the work of its present process.
+    pub fn present_executions(&self) -> Vec<Execution> {
+        executions::parse(&self.pod, self.process.stdout().into_iter().map(|line| line.text))
+    }
+
+    pub fn executions(&self) -> Vec<Execution> {
+        [self.earlier.clone(), self.present_executions()].concat()
+    }
+}
+
+impl Drop for App {
+    fn drop(&mut self) {
+        if self.process.ended().is_some() {
+            return;
+        }
+
+        // The workers of a server would outlive it, and a running server would replace them.
+        self.process.freeze();
+        for (pid, _) in children(self.process.pid()) {
+            signal(pid, Signal::KILL);
+        }
+    }
+}
+
+/// Returns the name of the work that an execution belongs to.
+pub fn name_of(execution: &Execution) -> &str {
+    execution.id.split_once(':').unwrap().0
+}
+
+fn start_process(program: &Program, pod: &str, url: &str) -> Process {
+    let mut command = (program.command)();
+    command.env("REDLEADER_URL", url);
+    Process::start(&format!("an app of {pod}"), command)
+}

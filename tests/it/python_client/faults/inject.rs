@@ -1,0 +1,170 @@
+//! The faults of a pod whose app is `worker.py`.
+
+use std::time::Duration;
+
+use rustix::process::Signal;
+
+use test_support::wait::wall_micros;
+use test_support::{Rng, let_time_pass};
+
+use super::checker::Freeze;
+use super::forwarder::Treatment;
+use super::world::{Leadership, World};
+
+/// The longest outage. It exceeds the TTL, so that only some outages end the leadership.
+const MAX_OUTAGE: Duration = Duration::from_secs(11);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fault {
+    Resign,
+    /// SIGTERM for the app, which restarts while its pod still leads.
+    StopApp,
+    StopSidecar,
+    /// SIGTERM for both processes at once.
+    StopPod,
+    KillApp,
+    KillSidecar,
+    /// The leader resigns while its app is frozen, and the app continues once the successor works.
+    FreezeApp,
+    FreezeSidecar,
+    LoseQuorum,
+    /// The leader resigns, and its tasks do not stop.
+    IgnoreCancellation,
+    LoseWithdrawal,
+    /// The withdrawals of one leadership arrive only while the tasks of the pod's next one stop.
+    DelayWithdrawal,
+    /// They arrive in time, and again at that moment.
+    RepeatWithdrawal,
+}
+
+impl Fault {
+    pub const ALL: [Self; 13] = [
+        Self::Resign,
+        Self::StopApp,
+        Self::StopSidecar,
+        Self::StopPod,
+        Self::KillApp,
+        Self::KillSidecar,
+        Self::FreezeApp,
+        Self::FreezeSidecar,
+        Self::LoseQuorum,
+        Self::IgnoreCancellation,
+        Self::LoseWithdrawal,
+        Self::DelayWithdrawal,
+        Self::RepeatWithdrawal,
+    ];
+
+    pub const fn needs_withdrawals(self) -> bool {
+        matches!(self, Self::LoseWithdrawal | Self::DelayWithdrawal | Self::RepeatWithdrawal)
+    }
+
+    /// Injects the fault into the leader, heals it, and waits until all work runs again.
+    pub fn inject(self, world: &mut World, leader: Leadership, rng: &mut Rng) -> Leadership {
+        let outage = rng.duration(Duration::ZERO, MAX_OUTAGE);
+        let pod = &mut world.pods[leader.pod];
+        match self {
+            Self::Resign => {
+                assert_eq!(pod.sidecar.command(&["resign"]).code, 0);
+                return world.wait_for_work_after(leader.token);
+            }
+            Self::StopApp => {
+                pod.apps[0].process.signal(Signal::TERM);
+                assert_eq!(pod.apps[0].restart(), 0);
+            }
+            Self::StopSidecar => {
+                pod.sidecar.term();
+                assert_eq!(pod.restart_sidecar(), 0);
+            }
+            Self::StopPod => {
+                pod.sidecar.term();
+                pod.apps[0].process.signal(Signal::TERM);
+                assert_eq!([pod.apps[0].restart(), pod.restart_sidecar()], [0, 0]);
+            }
+            Self::KillApp => {
+                pod.apps[0].process.kill();
+                pod.apps[0].restart();
+            }
+            Self::KillSidecar => {
+                pod.sidecar.kill9();
+                let_time_pass("the sidecar is down", outage);
+                pod.restart_sidecar();
+            }
+            Self::FreezeApp => freeze_app(world, leader),
+            Self::FreezeSidecar => {
+                pod.sidecar.stop();
+                let_time_pass("the sidecar is frozen", outage);
+                pod.sidecar.cont();
+            }
+            Self::LoseQuorum => lose_quorum(world, outage),
+            Self::IgnoreCancellation => ignore_cancellation(world, leader),
+            Self::LoseWithdrawal => return intercept_withdrawals(world, leader, Treatment::Withhold).leader,
+            Self::DelayWithdrawal => return replay_withdrawals(world, leader, Treatment::Withhold),
+            Self::RepeatWithdrawal => return replay_withdrawals(world, leader, Treatment::Copy),
+        }
+        world.wait_for_work()
+    }
+}
+
+fn freeze_app(world: &mut World, leader: Leadership) {
+    let pod = &world.pods[leader.pod];
+    world.freezes.push(Freeze { pod: pod.sidecar.identity().to_owned(), token: leader.token, at: wall_micros() });
+    pod.apps[0].process.freeze();
+
+    world.begin_handover(leader);
+    world.wait_for_work_after(leader.token);
+    pod.apps[0].process.signal(Signal::CONT);
+}
+
+fn lose_quorum(world: &World, outage: Duration) {
+    let majority = &world.nodes[..2];
+    for node in majority {
+        node.stop();
+    }
+
+    let_time_pass("there is no quorum", outage);
+    for node in majority {
+        node.cont();
+    }
+}
+
+fn ignore_cancellation(world: &mut World, leader: Leadership) {
+    world.pods[leader.pod].apps[0].process.signal(Signal::USR1);
+    // The tasks may all have returned just now, and there must be one to cancel.
+    let leader = world.wait_for_work();
+
+    world.begin_handover(leader);
+    assert_eq!(world.pods[leader.pod].apps[0].restart(), 1);
+}
+
+struct Intercepted {
+    withdrawals: Vec<String>,
+    /// The leadership that has followed.
+    leader: Leadership,
+}
+
+/// Hands over while the leader's forwarder applies a treatment.
+fn intercept_withdrawals(world: &World, leader: Leadership, treatment: Treatment) -> Intercepted {
+    let forwarder = &world.pods[leader.pod].forwarder;
+    forwarder.treat(treatment);
+    let successor = world.hand_over(leader);
+    forwarder.treat(Treatment::Forward);
+
+    let withdrawals = forwarder.take_kept();
+    assert!(!withdrawals.is_empty(), "no task has withdrawn its promise");
+    Intercepted { withdrawals, leader: successor }
+}
+
+/// Delivers the withdrawals of this leadership at the end of the pod's next one.
+fn replay_withdrawals(world: &World, first: Leadership, treatment: Treatment) -> Leadership {
+    let Intercepted { withdrawals, mut leader } = intercept_withdrawals(world, first, treatment);
+    while leader.pod != first.pod {
+        leader = world.hand_over(leader);
+    }
+
+    // Before the step-down, the app's next request would renew the promises.
+    world.begin_handover(leader);
+    for withdrawal in &withdrawals {
+        world.pods[leader.pod].forwarder.replay(withdrawal);
+    }
+    world.wait_for_work_after(leader.token)
+}
