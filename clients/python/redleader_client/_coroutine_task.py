@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 
 from . import _clock
+from ._asyncio_call import AsyncioCall
 from ._call import supervised
 from ._election import Work
 from ._exit import register_exit_hooks
@@ -53,7 +54,7 @@ class _Caller:
         self._task = task
         self._loop = asyncio.get_running_loop()
         self._wakeup = asyncio.Event()
-        self._current: asyncio.Task[None] | None = None
+        self._current: AsyncioCall | None = None
         supervisor.wake_caller = self._wake
 
         self._calls = asyncio.create_task(self._call_repeatedly())
@@ -69,7 +70,7 @@ class _Caller:
         await asyncio.wait([self._calls], timeout=STOP_TIME)
 
         # After a swallowed cancellation, the task would go on for as long as this replica leads.
-        if self._current is not None and not self._current.done():
+        if self._current is not None and not self._current.has_ended():
             supervisor.election.note_overdue(supervisor.work.name)
             supervisor.keep_promise()
             self._current.cancel()
@@ -110,17 +111,16 @@ class _Caller:
         if call is None:
             return
 
-        this_task = asyncio.current_task()
-        assert this_task is not None
-        self._current = this_task
+        current = AsyncioCall(supervisor.election)
+        self._current = current
 
         def cancel() -> None:
             try:
-                self._loop.call_soon_threadsafe(this_task.cancel)
+                self._loop.call_soon_threadsafe(current.cancel)
             except RuntimeError:
                 # The loop is closed, so the coroutine can neither work nor clean up.
                 supervisor.keep_promise()
                 supervisor.end_call(call)
 
         with supervised(supervisor, call, cancel, repeat_time=_REPEAT_TIME):
-            await supervisor.election.wrap_coroutine(supervisor.work.name, self._task(call.token))
+            await supervisor.election.wrap_coroutine(supervisor.work.name, current.run(self._task, call.token))

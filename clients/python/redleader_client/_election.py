@@ -1,5 +1,6 @@
 """The interface between work and its election, which is the sidecar's except on a laptop and in unit tests."""
 
+import asyncio
 import math
 import os
 import re
@@ -7,7 +8,7 @@ import select
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Hashable
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 # The sidecar's limits for named work.
 _MONITORED_NAME = re.compile(r"[\w.:-]{1,64}", re.ASCII)
@@ -107,6 +108,10 @@ class Election(ABC):
     def wrap_coroutine(self, name: str, call: Awaitable[object]) -> Awaitable[object]:
         """Returns the object to await for one call of a task."""
         return call
+
+    def cancel_subtask(self, subtask: "asyncio.Task[Any]") -> None:
+        """Cancels an asyncio task for which an overdue call waits."""
+        subtask.cancel()
 
     def note_overdue(self, name: str) -> None:
         """Notes that a task still runs a second after its cancellation. It must not block."""

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use test_support::markdown::code_block;
-use test_support::python_client::{python, run_pip};
+use test_support::python_client::{files_in, python, run_pip};
 use test_support::tutorial::Step;
 use test_support::{LONG, Port, ReplicaOptions, Servers, TempDir, quoted, repository, run};
 
@@ -82,10 +82,15 @@ fn make_clone(directory: &TempDir, umask: &str) -> PathBuf {
 fn assert_installs(directory: &Path, commands: &str, site: &Path) {
     run_pip(directory, &format!("export PIP_TARGET={}\n{commands}", quoted(site)));
 
-    let code = "import importlib.metadata, redleader_client; print(importlib.metadata.version('redleader-client'))";
+    let code = "import importlib.metadata, redleader_client.testing\n\
+                print(importlib.metadata.version('redleader-client'))";
     let mut command = Command::new("python3");
     command.args(["-S", "-c", code]).env("PYTHONPATH", site);
     let output = run("python", command, LONG);
     assert_eq!(output.stdout.trim(), env!("CARGO_PKG_VERSION"), "{output:?}");
-    assert!(site.join("redleader_client/py.typed").exists());
+
+    for source in files_in(&repository().join("clients/python/redleader_client")) {
+        let installed = site.join("redleader_client").join(source.file_name().unwrap());
+        assert!(installed.exists(), "{} is missing", installed.display());
+    }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use test_support::python_client::python;
-use test_support::{LONG, Port, ReplicaOptions, Servers, figure, run};
+use test_support::{LONG, Port, ReplicaOptions, Servers, assert_safe, binary, figure, quoted, run};
 
 #[test]
 #[ignore = "needs Python's libraries"]
@@ -23,25 +23,57 @@ fn bad_settings_raise_or_warn() {
     run_module("settings");
 }
 
-/// Runs a module's tests, and returns their standard output.
+#[test]
+#[ignore = "needs Python's libraries"]
+fn tasks_are_cancelled_before_thread_pools_are_joined() {
+    run_module("exits.InterpreterExit");
+}
+
+#[test]
+#[ignore = "needs Python's libraries"]
+fn a_child_that_a_task_has_forked_never_calls_it_again() {
+    run_module("exits.ForkedChild");
+}
+
+#[test]
+#[ignore = "needs Python's libraries"]
+fn slow_and_failed_requests_are_noticed() {
+    run_module("failures");
+}
+
+#[test]
+#[ignore = "needs Python's libraries"]
+fn a_swallowed_cancellation_is_repeated() {
+    run_module("handovers.SwallowedCancellation");
+}
+
+/// Runs the tests of a module or of one of its classes, and returns their standard output.
 #[track_caller]
-fn run_module(module: &str) -> String {
+pub fn run_module(module: &str) -> String {
     let nodes = Servers::start(1);
     // The instance lock is shared by all tests on this host, so the locks' names have to be unique.
-    let start = |lock: &str| ReplicaOptions::new(&format!("{lock}-{}", nodes[0].port()), "a", &nodes.urls()).start();
-    let sidecar = start("client");
-    let other = start("other-client");
+    let start = |lock: &str, identity: &str| {
+        ReplicaOptions::new(&format!("{lock}-{}", nodes[0].port()), identity, &nodes.urls()).start()
+    };
+    let sidecar = start("client", "a");
+    let other = start("other-client", "a");
     let closed = Port::claim();
+
+    sidecar.wait_elected(1, LONG);
+    other.wait_elected(1, LONG);
+    let standby = start("client", "b");
+    standby.wait_for_holder(&sidecar, LONG);
 
     let mut command = python();
     command.args(["-W", "error", "-m", "unittest", module]).current_dir("tests/programs/python-client");
     command.env("REDLEADER_URL", format!("http://{}", sidecar.address()));
     command.env("OTHER_URL", format!("http://{}", other.address()));
     command.env("CLOSED_URL", format!("http://{}", closed.address()));
+    command.env("STANDBY_URL", format!("http://{}", standby.address()));
+    command.env("RESIGN", format!("{} resign --for 1h --control {}", quoted(binary()), sidecar.control()));
 
-    sidecar.wait_elected(1, LONG);
-    other.wait_elected(1, LONG);
     let output = run(module, command, Duration::from_mins(5));
+    assert_safe!(!output.stderr.contains("AssertionError: safety violation"), "{}", output.stderr);
     assert_eq!(output.code, 0, "{}", output.stderr);
     assert!(!output.stderr.contains("Ran 0 tests"), "{}", output.stderr);
     output.stdout

@@ -2,19 +2,17 @@
 
 import asyncio
 import functools
+import os
 import sys
 import threading
 import time
+from contextlib import suppress
 
-from harness import TIMEOUT, Case, wait_until
+from harness import TIMEOUT, Case, idle, wait_until
 from redleader_client import async_while_leading, start_while_leading, while_leading
 
 # The wait of a second, with room for a busy host. A wait for the stubborn tasks below would never end.
 BRIEF = 10
-
-
-def idle(cancelled, token):
-    cancelled.wait()
 
 
 async def idle_async(token):
@@ -22,11 +20,6 @@ async def idle_async(token):
 
 
 class Threads(Case):
-    def start(self, task):
-        stop = start_while_leading(self.name, task)
-        self.addCleanup(stop)
-        return stop
-
     def test_stop_cancels_the_task_and_lets_it_start_again(self):
         events = []
 
@@ -41,6 +34,17 @@ class Threads(Case):
             wait_until(lambda: events)
             stop()
             self.assertEqual(events, ["began", "ended"])
+
+    def test_the_log_has_the_start_and_the_end_of_each_call(self):
+        tokens = []
+        with self.assertLogs("redleader_client", "INFO") as log:
+            stop = self.start(lambda cancelled, token: (tokens.append(token), cancelled.wait()))
+            wait_until(lambda: tokens)
+            stop()
+
+        details = f"with token {tokens[0]} in process {os.getpid()}"
+        lines = [record.getMessage() for record in log.records if self.name in record.args]
+        self.assertEqual(lines, [f"the task {self.name!r} has {event} {details}" for event in ["started", "ended"]])
 
     def test_stop_does_not_wait_for_a_stubborn_task(self):
         began = threading.Event()
@@ -166,6 +170,26 @@ class Coroutines(Case):
                 stopping = time.monotonic()
             self.assertLess(time.monotonic() - stopping, BRIEF)
             released.set()
+
+        asyncio.run(main())
+
+    def test_the_end_of_the_block_repeats_a_swallowed_cancellation(self):
+        async def main():
+            began = asyncio.Event()
+            ended = asyncio.Event()
+
+            async def task(token):
+                began.set()
+                with suppress(asyncio.CancelledError):
+                    await idle_async(token)
+                try:
+                    await idle_async(token)
+                finally:
+                    ended.set()
+
+            async with async_while_leading(self.name, task):
+                await asyncio.wait_for(began.wait(), TIMEOUT)
+            await asyncio.wait_for(ended.wait(), BRIEF)
 
         asyncio.run(main())
 
