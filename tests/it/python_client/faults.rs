@@ -60,7 +60,8 @@ fn replicas_never_work_at_once_under_random_faults() {
 #[test]
 #[ignore = "needs Python's libraries and a build with mutants"]
 fn a_withdrawable_promise_that_hides_a_check_makes_replicas_overlap() {
-    assert_detected("WithdrawableHidesPromise", "leader_token start_while_leading:fast", |world, leader| {
+    let app = Program::worker("leader_token start_while_leading:fast", "--stop-time=0");
+    assert_detected("WithdrawableHidesPromise", &app, |world, leader| {
         world.wait_for_start(leader, "leader_token");
         world.hand_over(leader)
     });
@@ -69,15 +70,17 @@ fn a_withdrawable_promise_that_hides_a_check_makes_replicas_overlap() {
 #[test]
 #[ignore = "needs Python's libraries and a build with mutants"]
 fn a_withdrawal_for_an_earlier_token_makes_replicas_overlap() {
-    assert_detected("WithdrawAnyToken", "start_while_leading:fast", |world, leader| {
+    // This stop leaves a busy host time for the replay, and still ends within the promise.
+    let app = Program::worker("start_while_leading:fast", "--stop-time=2");
+    assert_detected("WithdrawAnyToken", &app, |world, leader| {
         Fault::RepeatWithdrawal.inject(world, leader, &mut Rng::new(0))
     });
 }
 
 /// Asserts that a scenario makes the replicas of a mutant overlap, and not those of the product.
-fn assert_detected(mutant: &str, jobs: &str, scenario: impl Fn(&mut World, Leadership) -> Leadership) {
-    let mut mutated = World::of(mutant_binary(mutant), Program::worker(jobs, "")).unchecked();
-    let mut control = World::of(binary(), Program::worker(jobs, ""));
+fn assert_detected(mutant: &str, app: &Program, scenario: impl Fn(&mut World, Leadership) -> Leadership) {
+    let mut mutated = World::of(mutant_binary(mutant), app.clone()).unchecked();
+    let mut control = World::of(binary(), app.clone());
 
     let leader = control.wait_for_work();
     scenario(&mut control, leader);

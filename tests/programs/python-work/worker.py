@@ -17,7 +17,6 @@ import redleader_client as client
 from execution import Execution
 
 # All times are in seconds.
-MAX_STOP_TIME = 0.5
 UNIT = 0.1
 # Overlaps begin while a task stops, so it then logs more often.
 STOPPING_UNIT = 0.01
@@ -25,6 +24,7 @@ STOPPING_UNIT = 0.01
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("jobs", nargs="+", help="a function, which also names its work; `:fast` adds fast_handover=True")
 parser.add_argument("--stalls-after", type=float)
+parser.add_argument("--stop-time", type=float, default=0.5, help="the longest time in which a task stops")
 parser.add_argument("--seed", help="varies the durations, and lets tasks return or raise without a cancellation")
 arguments = parser.parse_args()
 
@@ -108,7 +108,8 @@ class Job:
         """Returns the time at which a call ends if it begins to stop now."""
         if ignores_cancellation.is_set():
             return math.inf
-        return time.monotonic() + (self.random.uniform(0, MAX_STOP_TIME) if self.random else MAX_STOP_TIME)
+        share = self.random.random() if self.random else 1
+        return time.monotonic() + share * arguments.stop_time
 
     def maybe_raise(self) -> None:
         if self.random and self.random.random() < 0.2:

@@ -4,15 +4,19 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
+use test_support::executions::Execution;
 use test_support::wait::wall_micros;
-use test_support::{Rng, let_time_pass};
+use test_support::{LONG, Rng, let_time_pass, wait_until};
 
+use super::app::name_of;
 use super::checker::Freeze;
 use super::forwarder::Treatment;
 use super::world::{Leadership, World};
 
 /// The longest outage. It exceeds the TTL, so that only some outages end the leadership.
 const MAX_OUTAGE: Duration = Duration::from_secs(11);
+/// The time within which a task ends once it has begun to stop.
+const STOP_MICROS: u64 = 1_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
@@ -128,9 +132,13 @@ fn lose_quorum(world: &World, outage: Duration) {
 }
 
 fn ignore_cancellation(world: &mut World, leader: Leadership) {
-    world.pods[leader.pod].apps[0].process.signal(Signal::USR1);
-    // The tasks may all have returned just now, and there must be one to cancel.
-    let leader = world.wait_for_work();
+    let app = &world.pods[leader.pod].apps[0];
+    app.process.signal(Signal::USR1);
+
+    // All tasks may be ending by themselves just now, and there must be one to cancel.
+    let ended = wall_micros() + STOP_MICROS;
+    let is_task = |execution: &Execution| name_of(execution) != "leader_token" && execution.end > ended;
+    wait_until("a task runs", LONG, || app.present_executions().iter().any(is_task));
 
     world.begin_handover(leader);
     assert_eq!(world.pods[leader.pod].apps[0].restart(), 1);

@@ -142,9 +142,15 @@ impl World {
     pub fn begin_handover(&self, leader: Leadership) {
         let sidecar = &self.pods[leader.pod].sidecar;
         let successor = &self.pods[leader.standby()].sidecar;
-        // A standby that has just restarted is not known yet.
-        wait_until("the leader resigns", LONG, || sidecar.command(&["resign", "--to", successor.identity()]).code == 0);
-        wait_until("the leader steps down", LONG, || sidecar.leader_json()["leading"] == false);
+        let has_ended = || {
+            let status = sidecar.leader_json();
+            status["leading"] == false || status["token"] != leader.token
+        };
+
+        // A standby that has just restarted is not known yet, and a busy host can end the leadership first.
+        let resign = || sidecar.command(&["resign", "--to", successor.identity()]);
+        wait_until("the leader resigns", LONG, || has_ended() || resign().code == 0);
+        wait_until("the leader steps down", LONG, has_ended);
     }
 
     /// Hands over, and waits until all work runs again.
