@@ -1,14 +1,11 @@
 """Handles the messages of a Redis stream in order, one at a time, and only on the leader."""
 
-import json
 import logging
 import os
-import threading
 import time
 from typing import Any
 
 import redis
-import requests
 
 import leader
 
@@ -16,49 +13,25 @@ STREAM = "orders"
 GROUP = "billing"
 # All replicas use one name, so a successor gets the messages that its predecessor has not acknowledged.
 CONSUMER = "leader"
+# An alert fires if one message takes longer.
+STALL_SECONDS = 60
 
 
 def work(message_id: str, fields: dict[str, str], token: int) -> None:
-    """Replace this with your work, for at most leader.UNIT_SECONDS. After a crash, it gets the last message again."""
+    """Replace this with your work. If a crash or a handover cuts it short, the next leader gets the message again."""
     logging.info("begin message %s with %s under token %d", message_id, fields, token)
     time.sleep(0.3)
     logging.info("end message %s", message_id)
 
 
-def follow(awake: threading.Event) -> None:
-    """Keeps `awake` set while the sidecar's events say that this replica leads. They repeat at each extend."""
-    sidecar = leader.session()
-    while True:
-        try:
-            # The sidecar sends something at least every 15 s, whatever the TTL.
-            with sidecar.get(f"{leader.URL}/leader/stream?for=0s", stream=True, timeout=(1, 20)) as events:
-                events.raise_for_status()
-                for line in events.iter_lines():
-                    if not line.startswith(b"data:"):
-                        continue
-                    if json.loads(line.removeprefix(b"data:"))["leading"]:
-                        awake.set()
-                    else:
-                        awake.clear()
-        except (requests.RequestException, ValueError) as error:
-            leader.warn("no redleader sidecar sends events. Start it, or correct REDLEADER_URL: %s", error)
-        awake.clear()
-        time.sleep(1)
-
-
-def handle_next(queue: redis.Redis) -> None:
+def handle_next(queue: redis.Redis, token: int) -> bool:
     reply: Any = queue.xreadgroup(GROUP, CONSUMER, {STREAM: "0"}, count=1)
     [(_, pending)] = reply
     if not pending:
         # This only makes a new message pending, so the oldest one always comes first.
-        queue.xreadgroup(GROUP, CONSUMER, {STREAM: ">"}, count=1, block=1000)
-        return
-
-    # An event promises nothing, and a hung sidecar sends none, so ask before each message.
-    token = leader.token()
-    if token is None:
-        time.sleep(0.1)
-        return
+        # A handover waits for this read, so keep it short.
+        queue.xreadgroup(GROUP, CONSUMER, {STREAM: ">"}, count=1, block=200)
+        return True
 
     [(message_id, fields)] = pending
     if fields:
@@ -66,6 +39,7 @@ def handle_next(queue: redis.Redis) -> None:
     else:
         logging.warning("message %s was trimmed or deleted before it was handled", message_id)
     queue.xack(STREAM, GROUP, message_id)
+    return True
 
 
 def connect() -> redis.Redis:
@@ -81,13 +55,8 @@ def connect() -> redis.Redis:
 
 
 def main() -> None:
-    leader.set_up()
     queue = connect()
-    awake = threading.Event()
-    threading.Thread(target=follow, args=(awake,), daemon=True).start()
-    while not leader.is_stopping:
-        if awake.wait(timeout=0.5):
-            handle_next(queue)
+    leader.run(STREAM, lambda token: handle_next(queue, token), STALL_SECONDS)
 
 
 if __name__ == "__main__":

@@ -3,7 +3,6 @@
 import faulthandler
 import logging
 import os
-import time
 from collections.abc import Callable
 
 import psycopg
@@ -13,7 +12,7 @@ import leader
 # The longest run of a schedule's work. Keep the pod's termination grace period 30 s longer.
 WORK_SECONDS = 600
 # The longest that any other transaction may stay idle or run.
-IDLE_SECONDS = 10 * leader.UNIT_SECONDS
+IDLE_SECONDS = 10
 
 
 def exit_after(seconds: int) -> None:
@@ -28,28 +27,30 @@ def run(name: str, unit: Callable[[psycopg.Connection], bool], limit: int = IDLE
     The process exits if a call takes longer than `limit` seconds.
     The fence stores the token under `name`, so no app with another lock may use the same one.
     """
-    leader.set_up()
     exit_after(limit)
     # Behind a pooler such as PgBouncer, a prepared statement or a session's setting would reach other clients.
     with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True, prepare_threshold=None) as db:
-        while not leader.is_stopping:
+        faulthandler.cancel_dump_traceback_later()
+
+        def run_fenced(token: int) -> bool:
             # The fence waits for a former leader's unit, which may run for the limit and then idle as long.
             exit_after(2 * limit)
+            try:
+                with db.transaction():
+                    # A successor waits for the open transaction of a former leader, whose host may be lost.
+                    db.execute(f"SET LOCAL idle_in_transaction_session_timeout = '{IDLE_SECONDS}s'")
+                    db.execute("SELECT redleader_fence(%s, %s)", (name, token))
+                    if leader.stop.is_set():
+                        return False
 
-            has_worked = False
-            if (token := leader.token()) is not None:
-                try:
-                    with db.transaction():
-                        # A successor waits for the open transaction of a former leader, whose host may be lost.
-                        db.execute(f"SET LOCAL idle_in_transaction_session_timeout = '{IDLE_SECONDS}s'")
-                        db.execute("SELECT redleader_fence(%s, %s)", (name, token))
-                        if not leader.is_stopping:
-                            exit_after(limit)
-                            has_worked = unit(db)
-                except psycopg.Error as error:
-                    if error.sqlstate != "RL001":
-                        raise
-                    logging.warning("a later leader has taken over: %s", error)
+                    exit_after(limit)
+                    return unit(db)
+            except psycopg.Error as error:
+                if error.sqlstate != "RL001":
+                    raise
+                logging.warning("a later leader has taken over: %s", error)
+                return False
+            finally:
+                faulthandler.cancel_dump_traceback_later()
 
-            if not has_worked:
-                time.sleep(0.5)
+        leader.run(name, run_fenced, stalls_after=2 * limit)

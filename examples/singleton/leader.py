@@ -1,55 +1,37 @@
-"""Asks the redleader sidecar for leadership, and lets a unit of work finish after SIGTERM."""
+"""Runs units of work one after another, in one process of the leader, until SIGTERM."""
 
 import logging
-import os
 import signal
-import time
+import threading
+from collections.abc import Callable
 
-import requests
+from redleader_client import progress, while_leading
 
-URL = os.environ.get("REDLEADER_URL", "http://127.0.0.1:9797").rstrip("/")
-# The longest unit of work. Keep the lock's TTL at least twice as long as this plus one second.
-UNIT_SECONDS = 1
-
-is_stopping = False
-warned_at: dict[str, float] = {}
+stop = threading.Event()
 
 
-def set_up() -> None:
-    def stop(*_: object) -> None:
-        global is_stopping
-        is_stopping = True
-
-    signal.signal(signal.SIGTERM, stop)
+def set_up_logging() -> None:
     logging.basicConfig(level=logging.INFO, format="%(created).3f %(message)s")
 
 
-def session() -> requests.Session:
-    sidecar = requests.Session()
-    sidecar.trust_env = False  # ignores http_proxy
-    return sidecar
+def run(name: str, unit: Callable[[int], bool], stalls_after: float) -> None:
+    """Calls `unit` with the fencing token, and pauses whenever it returns False because nothing is due.
 
+    The process exits if a unit raises, or would still run when another replica can lead.
+    An alert fires if no unit ends for `stalls_after` seconds.
+    """
+    def task(cancelled: threading.Event, token: int) -> None:
+        try:
+            while not cancelled.is_set():
+                has_worked = unit(token)
+                progress(name)
+                if not has_worked:
+                    cancelled.wait(0.5)
+        except Exception:
+            # while_leading would call the task again, with a connection that may be broken.
+            logging.exception("the work has failed")
+            raise SystemExit(1)
 
-def warn(message: str, *arguments: object) -> None:
-    """Logs each message at most once a minute."""
-    if message not in warned_at or time.monotonic() - warned_at[message] >= 60:
-        warned_at[message] = time.monotonic()
-        logging.warning(message, *arguments)
-
-
-def token() -> int | None:
-    """Returns the fencing token if no other replica can be elected within one unit of work."""
-    asked = time.monotonic()
-    try:
-        with session() as sidecar:
-            status = sidecar.get(f"{URL}/leader?for={UNIT_SECONDS + 1}s", timeout=1).json()
-    except requests.RequestException as error:
-        warn("no redleader sidecar answers, so no work runs. Start it, or correct REDLEADER_URL: %s", error)
-        return None
-
-    if status["leading"] and status["validForMs"] < (UNIT_SECONDS + 1) * 1000:
-        warn("the lock has little time left. Raise the sidecar's TTL to at least %s s", 2 * (UNIT_SECONDS + 1))
-
-    # The validity counts from before the request.
-    left = status["validForMs"] / 1000 - (time.monotonic() - asked)
-    return int(status["token"]) if status["leading"] and left >= UNIT_SECONDS else None
+    set_up_logging()
+    signal.signal(signal.SIGTERM, lambda *_: stop.set())
+    while_leading(name, task, stop, stalls_after=stalls_after, fast_handover=True)

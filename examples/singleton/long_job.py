@@ -9,7 +9,7 @@ import fenced
 
 
 def work(db: psycopg.Connection, job: int, step: int) -> None:
-    """Replace this with one step of your job, such as a batch of rows, for at most leader.UNIT_SECONDS.
+    """Replace this with one step of your job, such as a batch of rows, for about a second.
 
     Only writes through `db` are fenced.
     """

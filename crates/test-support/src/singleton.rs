@@ -30,9 +30,10 @@ impl Fault {
     pub const ALL: [Self; 5] = [Self::Resign, Self::Terminate, Self::KillSidecar, Self::KillApp, Self::StopSidecar];
 }
 
-/// Returns Python with the libraries and the modules of the examples.
+/// Returns Python with the client, and the libraries and modules of the examples.
 pub fn python() -> Command {
-    let paths = [cache().join("singleton"), repository().join("examples/singleton")];
+    let paths =
+        [cache().join("singleton"), repository().join("clients/python"), repository().join("examples/singleton")];
     let mut command = Command::new("python3");
     command.arg("-B").current_dir(repository()).env("PYTHONPATH", std::env::join_paths(paths).unwrap());
     command
@@ -67,7 +68,8 @@ pub struct Unit {
     number: u64,
     pod: usize,
     began: f64,
-    /// The time of its end, or else by which its process was dead. That of a running unit is its beginning.
+    /// The time of its end or its last heartbeat. Without either, it is the time by which its process was dead, or the
+    /// beginning of a running unit.
     ended: f64,
     is_finished: bool,
 }
@@ -83,8 +85,9 @@ pub struct Trial {
     program: Box<dyn Fn() -> Command>,
     /// The units of the apps that have exited.
     earlier: Vec<Unit>,
+    /// The number of apps that were killed, or that exited in the middle of a unit.
     killed_apps: usize,
-    /// The duration of a unit, if it is longer than a failover.
+    /// The duration of a unit, if it outlasts the validity.
     long_unit: Option<Duration>,
 }
 
@@ -110,13 +113,13 @@ impl Trial {
         Self { pods, program, earlier: Vec::new(), killed_apps: 0, long_unit: None }
     }
 
-    /// Prepares for units that outlast a failover, so that the beginning of one proves that a leader works.
+    /// Prepares for units that outlast the validity, and log heartbeats. An app may exit in the middle of one.
     #[must_use]
     pub fn with_long_units(self, unit: Duration) -> Self {
         Self { long_unit: Some(unit), ..self }
     }
 
-    /// Parses the lines `TIME begin KIND NUMBER` and `TIME end …` of a pod's present app.
+    /// Parses the lines `TIME begin KIND NUMBER`, `TIME busy` and `TIME end …` of a pod's present app.
     fn units_of(&self, pod: usize) -> Vec<Unit> {
         // The end of a running unit may not have been read yet, so only its beginning is certain.
         let died = self.pods[pod].app.ended().map(|_| wall_micros() as f64 / 1e6);
@@ -128,6 +131,7 @@ impl Trial {
                     let ended = died.unwrap_or(began);
                     units.push(Unit { number: number.parse().unwrap(), pod, began, ended, is_finished: false });
                 }
+                [time, "busy"] => units.last_mut().unwrap().ended = time.parse().unwrap(),
                 [time, "end", ..] => {
                     let unit = units.last_mut().unwrap();
                     unit.ended = time.parse().unwrap();
@@ -139,17 +143,37 @@ impl Trial {
         units
     }
 
-    /// Waits until a leader's app has begun this many more units, and returns its pod.
-    fn wait_for_units(&self, count: usize) -> usize {
-        let count = if self.long_unit.is_some() { 1 } else { count };
-        let deadline = 2 * LONG + self.long_unit.unwrap_or_default();
-
+    /// Waits until a leader's app has begun this many more units, or is in a long one, and returns its pod.
+    pub fn wait_for_units(&self, count: usize) -> usize {
         let before = [0, 1].map(|pod| self.units_of(pod).len());
         let works = |pod: &usize| {
+            let has_worked = match self.long_unit {
+                Some(_) => self.running_unit(*pod).is_some(),
+                None => self.units_of(*pod).len() >= before[*pod] + count,
+            };
             let sidecar = &self.pods[*pod].sidecar;
-            self.units_of(*pod).len() >= before[*pod] + count && !sidecar.is_stopped() && sidecar.leads()
+            has_worked && !sidecar.is_stopped() && sidecar.leads()
         };
-        eventually("a leader works", deadline, || (0..2).find(works))
+        eventually("a leader works", 2 * LONG, || (0..2).find(works))
+    }
+
+    fn running_unit(&self, pod: usize) -> Option<Unit> {
+        if self.pods[pod].app.ended().is_some() {
+            return None;
+        }
+        self.units_of(pod).pop().filter(|unit| !unit.is_finished)
+    }
+
+    /// Waits until a former leader's long unit is over, and restarts its app if that has exited, as the kubelet does.
+    fn wait_for_long_unit(&mut self, pod: usize) {
+        let Some(duration) = self.long_unit else { return };
+        wait_until("the former leader's unit is over", LONG + duration, || self.running_unit(pod).is_none());
+
+        if self.pods[pod].app.ended().is_some() {
+            assert_eq!(self.pods[pod].app.wait_exit(LONG), 1);
+            self.killed_apps += 1;
+            self.restart_app(pod);
+        }
     }
 
     /// Injects a fault into the leader in the middle of a unit, and heals it once a leader works again.
@@ -161,7 +185,11 @@ impl Trial {
             Fault::Terminate => {
                 sidecar.term();
                 app.signal(Signal::TERM);
-                assert_eq!([app.wait_exit(LONG), sidecar.wait_exit(LONG)], [0, 0]);
+                assert_eq!(sidecar.wait_exit(LONG), 0);
+                if app.wait_exit(LONG) != 0 {
+                    assert!(self.long_unit.is_some(), "the app has failed: {:?}", app.stderr());
+                    self.killed_apps += 1;
+                }
                 self.restart_app(pod);
             }
             Fault::KillSidecar => _ = sidecar.kill9(),
@@ -171,6 +199,9 @@ impl Trial {
                 self.restart_app(pod);
             }
             Fault::StopSidecar => sidecar.stop(),
+        }
+        if matches!(fault, Fault::Resign | Fault::KillSidecar | Fault::StopSidecar) {
+            self.wait_for_long_unit(pod);
         }
 
         // A former leader that still consumes can overlap with its successor only in a burst of messages.
@@ -184,11 +215,12 @@ impl Trial {
     }
 
     /// Stalls the backend until the lock has expired. `set_stalled` begins and ends that.
-    pub fn stall_backend(&self, ttl: Duration, set_stalled: impl Fn(bool)) {
+    pub fn stall_backend(&mut self, ttl: Duration, set_stalled: impl Fn(bool)) {
         let pod = self.wait_for_units(1);
         set_stalled(true);
         let_time_pass("the lock expires", ttl);
         wait_until("the leader steps down", LONG, || !self.pods[pod].sidecar.leads());
+        self.wait_for_long_unit(pod);
         set_stalled(false);
         self.wait_for_units(2);
     }
@@ -200,6 +232,11 @@ impl Trial {
 
     fn units(&self) -> Vec<Unit> {
         [self.earlier.clone(), self.units_of(0), self.units_of(1)].concat()
+    }
+
+    /// Returns the number of apps that were killed, or that exited in the middle of a unit.
+    pub fn killed_apps(&self) -> usize {
+        self.killed_apps
     }
 
     /// Returns the numbers of the finished units.

@@ -3,27 +3,40 @@
 use std::collections::BTreeSet;
 
 use crate::case::Case;
-use crate::cluster::{Cluster, HOST, must_succeed, package, script};
+use crate::cluster::{Cluster, HOST, must_succeed, package, script, set_up_python};
 use crate::pod::{name, restarts};
 use crate::release::{LONG, ONE_NODE, Release};
-use test_support::Postgres;
 use test_support::figures::figure;
+use test_support::python_client::run_pip;
 use test_support::singleton::{assert_each_slot_once, install_schema};
 use test_support::wait::wait_until;
+use test_support::{Postgres, TempDir, quoted};
 
 pub const CASES: &[Case] = &[Case::new(
     "worker-schedule",
     schedule_survives_a_broken_rollout,
     "the worker's image and values run the schedule, also while a new revision keeps crashing after 5 s",
 )
-.after_installing(|| drop(image_archive()))
+.after_installing(install)
 .soak_only()];
 
 const SLOT_SECONDS: u32 = 2;
 
+/// Builds the image while a registry is reachable.
+fn install() {
+    set_up_python();
+    image_archive();
+}
+
+/// Builds the image from a copy of the example with the client's wheel, and returns the path of its archive.
 fn image_archive() -> String {
-    let example = package().join("examples/singleton");
-    script("python-image", &[&example.to_string_lossy(), "localhost/my-worker:1"]).trim().to_owned()
+    let example = TempDir::new();
+    let copy = quoted(example.path());
+    // The image is cached by its files, so the wheel must not depend on the time.
+    let wheel = format!("SOURCE_DATE_EPOCH=1800000000 pip wheel --no-deps --wheel-dir {copy}/wheels ./clients/python");
+    run_pip(package(), &format!("cp examples/singleton/{{Dockerfile,requirements.txt,*.py}} {copy}\n{wheel}"));
+
+    script("python-image", &[&example.path().to_string_lossy(), "localhost/my-worker:1"]).trim().to_owned()
 }
 
 fn schedule_survives_a_broken_rollout(cluster: &Cluster) {

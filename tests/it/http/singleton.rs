@@ -4,11 +4,11 @@ mod adapted;
 
 use std::time::Duration;
 
-use test_support::singleton::{Fault, Queue, Trial, assert_each_slot_once, database, python};
+use test_support::singleton::{Fault, Queue, Trial, assert_each_slot_once, database};
 use test_support::wait::wall_micros;
-use test_support::{LONG, PgBouncer, Port, Postgres, ReplicaOptions, Servers, figure, run, scale, wait_until};
+use test_support::{LONG, PgBouncer, Postgres, ReplicaOptions, Servers, figure, scale, wait_until};
 
-/// Returns the shortest TTL that the guide allows in CI, and the default in the soak.
+/// Returns the default TTL in the soak. CI uses half of it, which still lets a task begin, to shorten the failovers.
 fn ttl() -> Duration {
     Duration::from_secs(scale().pick(4, 8))
 }
@@ -22,7 +22,7 @@ fn start(words: &'static str, env: (&'static str, String), nodes: &Servers, ttl:
     })
 }
 
-fn stall_majority(trial: &Trial, nodes: &Servers, ttl: Duration) {
+fn stall_majority(trial: &mut Trial, nodes: &Servers, ttl: Duration) {
     trial.stall_backend(ttl, |is_stalled| {
         for node in [&nodes[0], &nodes[1]] {
             if is_stalled { node.stop() } else { node.cont() }
@@ -37,7 +37,7 @@ fn through_every_fault(words: &'static str, env: (&'static str, String), ttl: Du
         for fault in Fault::ALL {
             trial.inject(fault);
         }
-        stall_majority(&trial, &nodes, ttl);
+        stall_majority(&mut trial, &nodes, ttl);
     }
 
     trial.assert_correct(&format!("{words} with a TTL of {ttl:?}"));
@@ -140,24 +140,12 @@ fn a_long_job_that_checks_once_overlaps() {
 
 #[test]
 #[ignore = "needs Python's libraries"]
-fn a_consumer_that_trusts_the_stream_overlaps() {
-    assert_flawed("tests/programs/singleton/obvious.py consumer", "overlapping", |trial| trial.overlapping().len());
-}
-
-#[test]
-#[ignore = "needs Python's libraries"]
-fn the_examples_warn_once_of_a_missing_sidecar_and_of_a_short_ttl() {
+fn a_slow_consumer_that_checks_before_each_message_overlaps() {
     let nodes = Servers::start(1);
-    let lock = format!("singleton-{}", nodes[0].port());
-    let short_ttl = ReplicaOptions::new(&lock, "a", &nodes.urls()).args(["--ttl=2s", "--node-timeout=400ms"]).start();
-    short_ttl.wait_elected(1, LONG);
-    let closed = Port::claim();
+    let queue = Queue::start();
+    let trial = start("tests/programs/singleton/obvious.py consumer", queue.env(), &nodes, ttl());
+    let mut trial = trial.with_long_units(adapted::SLOW_MESSAGE);
 
-    for (address, text) in [(closed.address(), "no redleader sidecar"), (short_ttl.address(), "TTL to at least 4 s")] {
-        let mut command = python();
-        command.args(["-c", "import leader\nfor _ in range(3): leader.token()"]);
-        command.env("REDLEADER_URL", format!("http://{address}"));
-        let output = run("python", command, LONG);
-        assert_eq!(output.stderr.matches(text).count(), 1, "{output:?}");
-    }
+    trial.inject(Fault::Resign);
+    assert!(!trial.overlapping().is_empty());
 }

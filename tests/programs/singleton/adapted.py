@@ -2,18 +2,18 @@
 
 import logging
 import sys
-import time
 from datetime import datetime
 
 import psycopg
 
 import fenced
 import schedule
+from heartbeat import work_for
 
 
 def work(db: psycopg.Connection, slot: datetime) -> None:
     logging.info("begin slot %d", slot.timestamp())
-    time.sleep(int(sys.argv[1]))
+    work_for(int(sys.argv[1]))
     db.execute("INSERT INTO reports VALUES (%s)", (slot,))
     logging.info("end slot %d", slot.timestamp())
 

@@ -2,12 +2,13 @@
 
 import logging
 import sys
-import threading
 import time
-from typing import Any
+
+from redleader_client import leader_token
 
 import consumer
 import leader
+import slow_consumer
 
 
 def work(number: int) -> None:
@@ -20,27 +21,32 @@ def check_at_each_tick() -> None:
     while True:
         tick = int(time.time()) + 1
         time.sleep(max(0, tick - time.time()))
-        if leader.token() is not None:
+        if leader_token("obvious") is not None:
             work(tick)
 
 
 def check_once_for_the_whole_job() -> None:
-    while leader.token() is None:
+    while leader_token("obvious") is None:
         time.sleep(0.5)
     for step in range(1000):
         work(step)
 
 
-def trust_the_stream() -> None:
+def check_before_each_message() -> None:
+    consumer.work = slow_consumer.work
     queue = consumer.connect()
-    awake = threading.Event()
-    threading.Thread(target=consumer.follow, args=(awake,), daemon=True).start()
-    while awake.wait():
-        reply: Any = queue.xreadgroup(consumer.GROUP, consumer.CONSUMER, {consumer.STREAM: ">"}, count=1, block=1000)
-        for _, [(message_id, fields)] in reply:
-            consumer.work(message_id, fields, token=0)
-            queue.xack(consumer.STREAM, consumer.GROUP, message_id)
+    while True:
+        if token := leader_token("obvious"):
+            consumer.handle_next(queue, token)
+        else:
+            time.sleep(0.1)
 
 
-leader.set_up()
-{"schedule": check_at_each_tick, "long_job": check_once_for_the_whole_job, "consumer": trust_the_stream}[sys.argv[1]]()
+PROGRAMS = {
+    "schedule": check_at_each_tick,
+    "long_job": check_once_for_the_whole_job,
+    "consumer": check_before_each_message,
+}
+
+leader.set_up_logging()
+PROGRAMS[sys.argv[1]]()

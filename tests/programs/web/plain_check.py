@@ -1,26 +1,30 @@
 """Stands in for redleader_client in the controls, and only asks the sidecar whether it leads."""
 
 import asyncio
+import json
 import os
 import threading
 import time
 from contextlib import asynccontextmanager
+from urllib.request import ProxyHandler, build_opener
 
-import requests
-
-sidecar = requests.Session()
-sidecar.trust_env = False  # ignores http_proxy
+sidecar = build_opener(ProxyHandler({}))  # ignores http_proxy
 
 
-def leader_token(name):
+def leader_token(name, **options):
     try:
-        status = sidecar.get(os.environ["REDLEADER_URL"] + "/leader?for=2s", timeout=1).json()
-    except requests.RequestException:
+        with sidecar.open(os.environ["REDLEADER_URL"] + "/leader?for=2s", timeout=1) as response:
+            status = json.load(response)
+    except OSError:
         return None
     return status["token"] if status["leading"] and status["validForMs"] >= 2000 else None
 
 
-def start_while_leading(name, task):
+def progress(name):
+    pass
+
+
+def start_while_leading(name, task, **options):
     def lead():
         while not (token := leader_token(name)):
             time.sleep(0.25)
@@ -30,7 +34,7 @@ def start_while_leading(name, task):
 
 
 @asynccontextmanager
-async def async_while_leading(name, task):
+async def async_while_leading(name, task, **options):
     async def lead():
         while not (token := leader_token(name)):
             await asyncio.sleep(0.25)

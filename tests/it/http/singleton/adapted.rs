@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use rustix::process::Signal;
-use test_support::singleton::{Fault, assert_each_slot_once, database, python, start_app};
+use test_support::singleton::{Fault, Queue, assert_each_slot_once, database, python, start_app};
 use test_support::witness::signal;
 use test_support::{LONG, Postgres, Process, Replica, ReplicaOptions, Servers, eventually, stays_true, wait_until};
 
 use super::{stall_majority, start, ttl};
 
 const EVERY_SECOND: &str = "* * * * * *";
+/// The duration of the work in `slow_consumer.py`.
+pub const SLOW_MESSAGE: Duration = Duration::from_secs(6);
 
 /// Starts the only sidecar of a lock, and waits until it leads.
 fn leader(nodes: &Servers) -> Replica {
@@ -46,28 +48,98 @@ fn a_job_of_a_minute_commits_each_slot_once_through_faults() {
 
     trial.inject(Fault::Resign);
     trial.inject(Fault::KillSidecar);
-    stall_majority(&trial, &nodes, ttl());
+    stall_majority(&mut trial, &nodes, ttl());
+    wait_until("a slot is finished", 2 * LONG, || !trial.finished().is_empty() && committed(&postgres) > 0);
 
     trial.assert_correct("a schedule whose work takes a minute");
     assert_each_slot_once(&postgres, 1);
     assert_eq!(committed(&postgres), trial.finished().len());
 }
 
-/// The work outlasts the idle timeout of a poll. The successor's wait and its work together outlast the limit.
+/// The fence alone would let the successor begin, because the former leader's transaction has ended with its connection.
+#[test]
+#[ignore = "needs PostgreSQL and Python's libraries"]
+fn a_schedule_that_has_lost_its_connection_does_not_overlap_its_successor() {
+    let postgres = database();
+    let nodes = Servers::start(1);
+    let env = ("DATABASE_URL", postgres.connection());
+    // The work also outlasts the idle timeout of a poll.
+    let trial = start("tests/programs/singleton/adapted.py 12", env, &nodes, ttl());
+    let mut trial = trial.with_long_units(Duration::from_secs(12));
+
+    trial.wait_for_units(1);
+    let terminate = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE state = 'idle in transaction'";
+    assert_eq!(postgres.query(terminate), "t");
+    trial.inject(Fault::Resign);
+    wait_until("the successor finishes a slot", LONG, || !trial.finished().is_empty() && committed(&postgres) > 0);
+
+    trial.assert_correct("a schedule whose work takes 12 s");
+    assert_each_slot_once(&postgres, 1);
+}
+
+/// A former leader whose host is lost leaves its transaction open. The wait and the work together outlast the limit.
 #[test]
 #[ignore = "needs PostgreSQL and Python's libraries"]
 fn a_successor_that_waited_on_the_fence_gets_its_whole_time() {
     let postgres = database();
     let nodes = Servers::start(1);
-    let env = ("DATABASE_URL", postgres.connection());
-    let trial = start("tests/programs/singleton/adapted.py 12 16", env, &nodes, ttl());
-    let mut trial = trial.with_long_units(Duration::from_secs(12));
+    let sidecar = leader(&nodes);
 
-    trial.inject(Fault::Resign);
-    wait_until("both leaders have committed a slot", LONG, || committed(&postgres) >= 2);
+    let mut former_leader = postgres.client_as("postgres");
+    former_leader.args(["-c", "SELECT redleader_fence('report', 1); SELECT pg_sleep(8)"]);
+    let _former_leader = Process::start("psql", former_leader);
+    let sleeping = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+    wait_until("the former leader holds the fence", LONG, || postgres.query(sleeping) == "1");
 
-    trial.assert_correct("a schedule whose work takes 12 s");
-    assert_each_slot_once(&postgres, 1);
+    let successor = schedule("tests/programs/singleton/adapted.py 6 8", "report", &postgres, &sidecar);
+    wait_until("a slot is committed", LONG, || committed(&postgres) > 0);
+    assert!(successor.ended().is_none(), "{:?}", successor.stderr());
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and Python's libraries"]
+fn sigterm_lets_a_long_run_finish_while_the_replica_leads() {
+    let postgres = database();
+    let nodes = Servers::start(1);
+    let sidecar = leader(&nodes);
+
+    let app = schedule("tests/programs/singleton/adapted.py 6", "report", &postgres, &sidecar);
+    wait_until("a slot begins", LONG, || !lines_with(&app, "begin slot").is_empty());
+    app.signal(Signal::TERM);
+
+    assert_eq!(app.wait_exit(LONG), 0);
+    assert_eq!(committed(&postgres), 1);
+}
+
+fn consume_slowly(faults: &[Fault]) {
+    let nodes = Servers::start(1);
+    let queue = Queue::start();
+    let trial = start("tests/programs/singleton/slow_consumer.py", queue.env(), &nodes, ttl());
+    let mut trial = trial.with_long_units(SLOW_MESSAGE);
+
+    for fault in faults {
+        trial.inject(*fault);
+    }
+    wait_until("a message is handled", LONG, || !trial.finished().is_empty());
+
+    trial.assert_correct(&format!("a consumer whose work takes 6 s, after {faults:?}"));
+    assert!(trial.killed_apps() > 0, "no work has outlasted its validity");
+}
+
+#[test]
+#[ignore = "needs Python's libraries"]
+fn a_slow_consumer_does_not_overlap_its_successor() {
+    consume_slowly(&[Fault::Resign]);
+}
+
+mod soak {
+    use super::{Fault, consume_slowly};
+
+    #[test]
+    #[ignore = "needs Python's libraries"]
+    fn a_slow_consumer_overlaps_in_no_fault() {
+        consume_slowly(&Fault::ALL);
+    }
 }
 
 #[test]
