@@ -75,7 +75,11 @@ const scenarios: Scenario[] = [
     lock: new Lock("handover", "app"),
     firing: [],
     change: /^Step-down: resign$/,
-    act: async (lock) => (await install(lock, 3)).resign("10s"),
+    async act(lock) {
+      const leader = await install(lock, 3);
+      for (const replica of lock.replicas) replica.keepReporting("work=relay&stallsAfter=30s&progress=0s");
+      await leader.resign("10s");
+    },
   },
   {
     lock: new Lock("crash", "app"),
@@ -108,6 +112,12 @@ const scenarios: Scenario[] = [
     firing: ["RedleaderReplicasGone"],
     change: /^Leader disappeared$/,
     act: async (lock) => remove(await install(lock, 1)),
+  },
+  {
+    lock: new Lock("stalled-work", "app"),
+    firing: ["RedleaderWorkStalled"],
+    change: NO_CHANGE,
+    act: async (lock) => (await install(lock, 2)).keepReporting("work=relay&stallsAfter=30s"),
   },
   {
     lock: new Lock("never-ready", "app"),

@@ -7,7 +7,9 @@ import { CHART_FILES, origin } from "./prometheus";
 import type { Colour, Tile } from "./states";
 
 const build = new URL(".", import.meta.url).pathname;
+// Without this style, Chromium does not render a table below the window, so it has no text and is blank in screenshots.
 const HTML = `<!doctype html><meta charset="utf-8"><link rel="stylesheet" href="/public/page.css">
+  <style>[role=grid] { content-visibility: visible !important }</style>
   <script>grafanaBootData = { settings: {}, user: {} }</script>
   <body><div id="root"></div><script type="module" src="/public/page.js"></script>`;
 

@@ -82,6 +82,15 @@ function checkGap(measured: number, kind: State["kind"], panels: Panels) {
   assert.ok(isClose, `a gap of ${measured} s is drawn as ${seconds} s`);
 }
 
+async function checkWork(dashboard: Dashboard, { work = [] }: Arranged) {
+  const rows = await dashboard.table();
+  assert.deepEqual(
+    rows.map((row) => [row.Work.text, [row.State.text, colour(row.State.backgroundColor)], row.Limit.text]),
+    work,
+  );
+  assert.equal(await dashboard.page.getByText("No leader reports named work").isVisible(), work.length === 0);
+}
+
 /** Checks Overview, whose rows must be expanded. */
 export async function checkOverview(dashboard: Dashboard, state: Arranged) {
   const { errors, variables, panels } = await dashboard.read();
@@ -101,6 +110,7 @@ export async function checkOverview(dashboard: Dashboard, state: Arranged) {
     "the bars of two replicas overlap",
   );
   if (!state.from) await checkLatency(dashboard, state, panels);
+  await checkWork(dashboard, state);
   if (state.gap) checkGap(state.gap, state.kind, panels);
   const graphs = panels.filter(({ type }) => type === "timeseries");
   const green = graphs.filter(({ series }) => series.some(({ color }) => colour(color) === "green"));

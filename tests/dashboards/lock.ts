@@ -33,6 +33,13 @@ export class Replica {
     return sample.test(await (await fetch(`http://${this.address}/metrics`)).text());
   }
 
+  /** Reports on named work each second, as a client library does. Returns a function that stops the reports. */
+  keepReporting(query: string): () => void {
+    const report = () => fetch(`http://${this.address}/leader?for=0s&${query}`).catch(() => {});
+    const timer = setInterval(report, 1000).unref();
+    return () => clearInterval(timer);
+  }
+
   leads = () => this.reports(/^redleader_is_leader\{.*\} 1$/m);
   resign = (cooldown: string) => run(binary, "resign", "--for", cooldown, "--control", this.control);
   stopScraping = () => setTarget(this.address);

@@ -19,6 +19,8 @@ export interface Expected {
   health?: Tile;
   /** "Last leader change". */
   change?: string;
+  /** The rows of "Named work", each with its name, state and limit. */
+  work?: [name: string, state: Tile, limit: string][];
   firing?: string;
   /** Alerts that need only be pending, because their `for` is longer than this test. */
   pending?: string[];
@@ -168,6 +170,32 @@ function failingApp(lock: Lock): State {
   return { name: "the app fails on every replica", kind: "Redis", lock, arrange };
 }
 
+/** Returns a state in which the leader has named work in each state. The standby knows a name too. */
+function stalledWork(lock: Lock): State {
+  async function arrange(): Promise<Expected> {
+    const backend = await redisNodes();
+    const leader = await lock.addReplica(backend);
+    leader.keepReporting("work=outbox-relay&stallsAfter=30s&progress=200ms");
+    leader.keepReporting("work=price-feed&stallsAfter=20s");
+    const ended = ["work=nightly-report&stallsAfter=26h", "work=mailer&stallsAfter=45s"];
+    const stops = ended.map((query) => leader.keepReporting(query));
+    await lock.leader(6);
+    (await lock.addReplica(backend)).keepReporting("work=only-on-standby&stallsAfter=1s");
+    stops.forEach((stop) => stop());
+    return {
+      ...leads(leader),
+      work: [
+        ["mailer", ["Stalled, not running", "red"], "45.0 s"],
+        ["price-feed", ["Stalled", "red"], "20.0 s"],
+        ["nightly-report", ["Not running", "purple"], "1.1 days"],
+        ["outbox-relay", ["Running", "blue"], "30.0 s"],
+      ],
+      firing: "RedleaderWorkStalled",
+    };
+  }
+  return { name: "named work has stalled", kind: "Redis", lock, arrange };
+}
+
 const NODE_ALERTS = ["RedleaderNodeDown", "RedleaderQuorumAtRisk"];
 
 // Alerts about a backend have no label `lock`, so each lock with a backend fault has its own namespace.
@@ -193,6 +221,7 @@ export const states: State[] = [
     "reports",
   ]),
   failingApp(new Lock("shop", "storefront")),
+  stalledWork(new Lock("media", "newsroom")),
   outage("a lost Redis node", "Redis", new Lock("payments", "payment-reconciler"), 1, (leader) => ({
     ...leads(leader),
     health: ["No spare Redis node", "orange"],

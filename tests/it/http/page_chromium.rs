@@ -145,6 +145,32 @@ fn the_page_is_accessible_in_every_view() {
     figure("views without axe-core or console errors", &views.len().to_string());
 }
 
+#[test]
+#[ignore = "needs Chromium"]
+fn the_table_of_named_work_updates_and_fits_a_phone() {
+    let servers = Servers::start(3);
+    let replicas = replicas(&servers);
+    let leader = leader(&replicas);
+    let browser = Browser::start();
+    let page = open(&browser, View { size: (360, 780), ..LIGHT }, leader);
+    assert_eq!(page.text("#work"), "", "an app without named work gets no table");
+
+    let report = |query: &str| assert_eq!(leader.get(&format!("/leader?for=0s&{query}")).unwrap().status, 200);
+    report(&format!("work={}&stallsAfter=26h", "x".repeat(64)));
+    report("work=price-feed&stallsAfter=1s");
+    shows(&page, "#work", "stalled");
+    shows(&page, "#work", "not running");
+    wait_until("work that makes progress is shown as running", SLOW, || {
+        report("work=outbox-relay&stallsAfter=30s&progress=0s");
+        page.text("#work .good") == "running"
+    });
+
+    assert_eq!(page.evaluate("document.documentElement.scrollWidth"), 360, "the page must be scrolled");
+    assert_eq!(page.inaccessible(), Vec::<String>::new());
+    assert_eq!(page.complaints(), Vec::<String>::new());
+    save_screenshot("status-work-narrow.png", &page.screenshot());
+}
+
 /// Draws the pictures of the manual, which use the font Inter if it is installed.
 /// The replicas resolve the Redis nodes' names in a mount namespace of their own.
 #[test]

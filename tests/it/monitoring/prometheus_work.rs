@@ -10,8 +10,7 @@ use rustix::process::Signal;
 use crate::monitoring::dashboards::RULES;
 use test_support::python_client::python;
 use test_support::{
-    Checker, LONG, Mode, Port, Process, Prometheus, Proxy, Replica, ReplicaOptions, Servers, eventually, figure,
-    wait_until,
+    Checker, LONG, Mode, Port, Process, Prometheus, Proxy, Replica, ReplicaOptions, Servers, eventually, wait_until,
 };
 
 const SCRAPE: Duration = Duration::from_secs(1);
@@ -84,7 +83,6 @@ impl Site<'_> {
 
         let silence = self.highest("redleader_work_silence_seconds").unwrap();
         assert!(silence > LIMIT, "{}: the alert fires after {silence} s", self.lock);
-        figure(&format!("RedleaderWorkStalled for {}", self.lock), &format!("at a silence of {silence:.1} s"));
         self.highest("redleader_work_running")
     }
 
@@ -141,6 +139,11 @@ fn a_process_is_frozen(site: Site<'_>) {
 fn the_leader_hands_over(site: Site<'_>) {
     let old = site.start_leader("works");
     let new = site.start(1, "relay", "works");
+    wait_until("the standby has the work's name", LONG, || {
+        let page = new.sidecar.connect().and_then(|mut http| http.request("GET", "/", "Accept: text/html\r\n"));
+        page.is_ok_and(|page| page.body.contains(">relay<"))
+    });
+
     // The standby's task makes no progress for longer than its limit.
     site.assert_silent();
 
