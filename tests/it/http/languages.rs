@@ -131,6 +131,24 @@ fn dotnet_warns_once() {
     warnings::warn_once(&[dotnet(Units::AsDocumented)]);
 }
 
+#[test]
+#[ignore = "needs Go"]
+fn go_withdraws_its_promise() {
+    long_tasks::withdraw_their_promise(go);
+}
+
+#[test]
+#[ignore = "needs a JDK"]
+fn java_withdraws_its_promise() {
+    long_tasks::withdraw_their_promise(java);
+}
+
+#[test]
+#[ignore = "needs Node.js and TypeScript"]
+fn node_js_withdraws_its_promise() {
+    long_tasks::withdraw_their_promise(node_js);
+}
+
 /// Older versions of Node.js ignore `NODE_USE_ENV_PROXY`.
 #[test]
 #[ignore = "needs Node.js 24 and TypeScript"]

@@ -6,7 +6,7 @@ use rustix::process::Signal;
 
 use super::sockets::Connection;
 use super::{App, Project, TIMEOUT, Units};
-use test_support::{Replica, ReplicaOptions, Servers, assert_safe, eventually, figure, let_time_pass};
+use test_support::{Replica, ReplicaOptions, Servers, assert_safe, boot_ms, eventually, figure, let_time_pass};
 
 /// The flags by which the chart's default mode differs from the binary's defaults.
 pub const CHART_TIMERS: &[&str] = &["--grace", "3s", "--handover-delay", "1500ms"];
@@ -107,6 +107,34 @@ pub fn never_overlap(sample: fn(Units) -> Project, flags: &[&str]) {
 
     let gaps = assert_exclusive(pods.iter().flat_map(Pod::spans).collect());
     figure(&format!("gaps between tasks of 10 s, {} {flags:?}", project.program), &format!("{gaps:?} ms"));
+}
+
+/// Without a withdrawal, a successor waits for the 4 s of the last request, which came at most 250 ms earlier.
+pub fn withdraw_their_promise(sample: fn(Units) -> Project) {
+    const PROMISED_MS: u64 = 3000;
+    let project = sample(Units::Task { steps: 100 });
+    let nodes = Servers::start(1);
+    let mut leader = Pod::start(&project, &nodes, "first", &[]);
+    leader.wait_for_young_task();
+
+    for end in ["resign", "stop"] {
+        let standby = Pod::start(&project, &nodes, end, &[]);
+        standby.sidecar.wait_for_holder(&leader.sidecar, TIMEOUT);
+        leader.wait_for_young_task();
+
+        let began = boot_ms();
+        if end == "stop" {
+            leader.app.process.signal(Signal::TERM);
+            leader.app.process.wait_exit(TTL);
+        }
+        assert_eq!(leader.sidecar.command(&["resign", "--for", "1h"]).code, 0);
+        let waited = standby.sidecar.wait_elected(1, TIMEOUT).at() - began;
+        assert!(waited < PROMISED_MS, "{end}: the successor has waited {waited} ms");
+
+        standby.wait_for_young_task();
+        assert_exclusive([leader.spans(), standby.spans()].concat());
+        leader = standby;
+    }
 }
 
 pub fn outlast_pauses_and_end_at_sigterm(sample: fn(Units) -> Project) {
