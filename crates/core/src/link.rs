@@ -135,9 +135,14 @@ impl<T: Clone> Link<T> {
     }
 
     /// Returns true if the link routinely replaces working connections, because a lock limits their age.
-    #[must_use]
-    pub const fn renews_connections(&self) -> bool {
+    const fn renews_connections(&self) -> bool {
         !self.max_ages.is_empty()
+    }
+
+    /// Returns true if a new connection would be such a replacement, and not a reconnect after a failure.
+    #[must_use]
+    pub fn is_renewing(&self) -> bool {
+        self.renews_connections() && self.current().is_some()
     }
 
     /// Sets a lock's live attempt or leadership. Acquires and extends of any other attempt are no longer written.
@@ -194,8 +199,7 @@ impl<T: Clone> Link<T> {
             Some(kind) => NodeEvent::Down { node, kind },
             None => NodeEvent::Up { node, run, replid, evicts },
         };
-        let is_renewal = self.renews_connections() && self.current().is_some();
-        if !is_renewal || self.last_event.as_ref() != Some(&event) {
+        if !self.is_renewing() || self.last_event.as_ref() != Some(&event) {
             self.report(event);
         }
 

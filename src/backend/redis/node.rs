@@ -310,7 +310,7 @@ impl Node {
         let id = self.connections.last().map_or(0, |last| last.id + 1);
         let peer = Peer { run: server.run, replid: server.replid, evicts: server.evicts, unfit, trip: server.trip };
         self.connections.push(Connection::new(now, id, wire, server, self.settings.redial));
-        let is_renewal = self.link.renews_connections() && self.link.current().is_some();
+        let is_renewal = self.link.is_renewing();
         let is_routine = self.link.handle_connected(now, id, peer);
         self.has_new_connection = true;
 
