@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex as StdMutex};
 use redleader::redsync::{Options, Redsync};
 
 use test_support::locker::{failed_tries, ms, pttls, requests, summarise, three_nodes, timed, wait};
-use test_support::{Flavour, MonitorLine, Server, ServerOptions};
+use test_support::{Flavour, MonitorLine, SOON, Server, ServerOptions, wait_until};
 
 fn sets(lines: &[MonitorLine]) -> Vec<u64> {
     lines.iter().filter(|line| line.name == "SET").map(|line| line.server_us).collect()
@@ -21,14 +21,16 @@ fn gaps_ms(times: &[u64]) -> Vec<u64> {
 fn expiry_sets_the_ttl_of_the_key_on_lock_and_extend() {
     let (servers, redsync) = three_nodes();
     let mut mutex = redsync.mutex("job").with(Options::new().expiry(ms(60_000)));
+    // Both calls return at a quorum, so the third node may follow a little later.
+    let has_expiry = || pttls(&servers, "job").iter().all(|pttl| (50_000..=60_000).contains(pttl));
     wait(mutex.lock()).unwrap();
-    assert!(pttls(&servers, "job").iter().all(|pttl| (50_000..=60_000).contains(pttl)));
+    wait_until("every node has the key", SOON, has_expiry);
     for server in servers.iter() {
         server.cli(&["PEXPIRE", "job", "5000"]);
     }
     let before = mutex.until().unwrap();
     wait(mutex.extend()).unwrap();
-    assert!(pttls(&servers, "job").iter().all(|pttl| (50_000..=60_000).contains(pttl)));
+    wait_until("every node has extended the key", SOON, has_expiry);
     assert!(mutex.until().unwrap() > before);
 }
 
