@@ -41,6 +41,7 @@ pub mod input {
 
 pub mod metrics {
     pub use crate::metrics::publishing::Target;
+    pub use crate::metrics::work::WorkReport;
     pub use crate::metrics::{DEFINITIONS, Metrics};
 }
 

@@ -8,7 +8,7 @@ use clap::{Arg, Command, CommandFactory};
 use redleader::clock::Moment;
 use redleader::internals::cli::Cli;
 use redleader::internals::metrics::Target;
-use redleader::internals::metrics::{DEFINITIONS, Metrics};
+use redleader::internals::metrics::{DEFINITIONS, Metrics, WorkReport};
 use redleader_core::event::StepDown;
 use redleader_core::leadership::{Belief, Holder, Leadership, NodeView, State, Vote};
 use redleader_core::name::{Owner, Replica};
@@ -147,6 +147,8 @@ fn types() -> BTreeMap<String, String> {
     let metrics = Metrics::new(&replica, &["a:6379".to_owned()]).unwrap();
     metrics.publisher(Target::Label).pending(false);
     metrics.proxy().unwrap();
+    let work = WorkReport { name: "job".to_owned(), stalls_after: Duration::from_secs(1), progress: None };
+    metrics.work().note(&work, now).unwrap();
     let holder = Some(Holder { owner: Owner::found("client-go"), token: None, until: now + Duration::from_secs(1) });
     let nodes = vec![NodeView { name: "lease default/job".to_owned(), ..leadership.nodes[0].clone() }];
     let standby = Leadership { belief: None, holder, nodes, ..leadership.clone() };

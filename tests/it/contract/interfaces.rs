@@ -188,7 +188,7 @@ pub const ALL_METRICS: &str = "| name | type | labels | meaning |";
 
 /// Returns true for a metric that needs another feature or backend, or appears only after 30 seconds.
 fn is_optional(name: &str) -> bool {
-    ["publish_", "proxy_", "foreign_holder_info", "node_clock_rate_ratio"]
+    ["publish_", "proxy_", "work_", "foreign_holder_info", "node_clock_rate_ratio"]
         .iter()
         .any(|prefix| name.starts_with(&format!("redleader_{prefix}")))
 }

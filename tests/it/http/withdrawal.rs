@@ -85,3 +85,21 @@ fn a_withdrawal_leaves_the_shorter_promise_of_a_check() {
     leader.term();
     assert_elected_after(&standby, check.until);
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn the_requests_of_the_reference_work_as_printed() {
+    let nodes = Servers::start(1);
+    let leader = options(&nodes, "leader").start();
+    let token = leader.wait_elected(1, LONG).number("token").unwrap();
+
+    let page = std::fs::read_to_string("docs/reference/http.md").unwrap();
+    let requests = page.lines().filter_map(|line| line.split_once(" /leader"));
+    let mut outcomes = Vec::new();
+    for (method, rest) in requests.filter(|(method, _)| ["GET", "POST"].contains(method)) {
+        let path = format!("/leader{rest}").replace("SECRET", SECRET).replace("TOKEN", &token.to_string());
+        let status = leader.connect().unwrap().request(method, &path, "").unwrap().status;
+        outcomes.push((status, leader.optional_metric("work_running", &[("work", "outbox")]).is_some()));
+    }
+    assert_eq!(outcomes, [(200, false), (204, false), (200, true), (204, false)]);
+}

@@ -238,17 +238,20 @@ fn app(AppFault { cause, failures, advice, .. }: &AppFault) -> String {
 }
 
 fn work_row(work: &WorkStatus) -> String {
+    // Minutes would show a short stall as equal to its limit.
+    let in_seconds = |time: Duration| if time.as_secs() < 600 { seconds(time) } else { rounded(time) };
     let (class, state) = match work.silence {
         None => ("faint", "standby"),
-        Some(silence) if silence > work.stalls_after => ("bad", "stalled"),
+        Some(silence) if silence > work.stalls_after && work.is_running => ("bad", "stalled"),
+        Some(silence) if silence > work.stalls_after => ("bad", "stalled, not running"),
         Some(_) if work.is_running => ("good", "running"),
         Some(_) => ("faint", "not running"),
     };
     format!(
         "<tr><th scope=\"row\">{}</th><td class=\"{class}\">{state}</td><td>{}</td><td>{}</td></tr>",
         escape(&work.name),
-        work.silence.map(rounded).as_deref().unwrap_or("-"),
-        rounded(work.stalls_after)
+        work.silence.map(in_seconds).as_deref().unwrap_or("-"),
+        in_seconds(work.stalls_after)
     )
 }
 
