@@ -28,6 +28,7 @@ mod rounds;
 mod scripts;
 mod side;
 mod window;
+mod work;
 mod wrk;
 
 /// A benchmark: its name on the command line, and the function that measures it.
@@ -44,13 +45,14 @@ const PUBLISHED: [Part; 6] = [
 ];
 
 /// These compare redleader with itself or its last release to find regressions, so their results are only printed.
-const PRINTED: [Part; 6] = [
+const PRINTED: [Part; 7] = [
     ("hung", hung::measure),
     ("readyz", readyz::measure),
     ("proxy-tcp", proxy_tcp::measure),
     ("release", release::measure),
     ("release-detection", detection::measure),
     ("release-scripts", scripts::measure),
+    ("work", work::measure),
 ];
 
 fn main() {

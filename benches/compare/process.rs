@@ -8,6 +8,16 @@ pub fn busy_ms(pid: u32) -> u64 {
     ticks.map(|ticks| ticks.parse::<u64>().unwrap() * 10).sum()
 }
 
+/// Returns the CPU time of a process's present threads, in milliseconds. The ticks of [`busy_ms`] are too coarse for an
+/// idle process.
+pub fn threads_busy_ms(pid: u32) -> f64 {
+    let of_thread = |thread: std::io::Result<std::fs::DirEntry>| {
+        let stat = std::fs::read_to_string(thread.unwrap().path().join("schedstat")).unwrap();
+        stat.split(' ').next().unwrap().parse::<f64>().unwrap() / 1e6
+    };
+    std::fs::read_dir(format!("/proc/{pid}/task")).unwrap().map(of_thread).sum()
+}
+
 /// Returns the resident memory of a process, in KiB.
 pub fn resident_kib(pid: u32) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
