@@ -1,4 +1,4 @@
-//! RedleaderWorkStalled in a real Prometheus, with real sidecars and the Python client.
+//! `RedleaderWorkStalled` in a real Prometheus, with real sidecars and the Python client.
 //!
 //! Each case has a lock of its own, and all run at once. Two jobs scrape every sidecar.
 
@@ -22,6 +22,8 @@ const FIRES_WITHIN: f64 = LIMIT + FOR + 2.0 * SCRAPE.as_secs_f64();
 /// The number of pods that a case may start.
 const PODS: usize = 3;
 
+type Case = fn(&Site<'_>);
+
 /// A sidecar and its app.
 struct Pod {
     sidecar: Replica,
@@ -37,7 +39,7 @@ struct Site<'a> {
 }
 
 impl Site<'_> {
-    /// Starts a pod whose task has this name and one of the behaviours in watched_job.py.
+    /// Starts a pod whose task has this name and one of the behaviours in `watched_job.py`.
     fn start(&self, index: usize, work: &str, behaviour: &str) -> Pod {
         let options = ReplicaOptions::new(self.lock, &format!("app-{index}"), &self.nodes);
         let sidecar = options.args(["--node-timeout", "1s"]).port(&self.ports[index]).start();
@@ -110,12 +112,12 @@ impl Site<'_> {
     }
 }
 
-fn a_task_hangs(site: Site<'_>) {
+fn a_task_hangs(site: &Site<'_>) {
     let _pod = site.start_leader("hangs");
     assert_eq!(site.wait_for_alert(), Some(1.0));
 }
 
-fn a_task_always_raises(site: Site<'_>) {
+fn a_task_always_raises(site: &Site<'_>) {
     let pod = site.start_leader("raises");
     assert_eq!(site.wait_for_alert(), Some(1.0));
 
@@ -123,7 +125,7 @@ fn a_task_always_raises(site: Site<'_>) {
     assert!(failures > 1, "the task was called {failures} times");
 }
 
-fn a_process_is_frozen(site: Site<'_>) {
+fn a_process_is_frozen(site: &Site<'_>) {
     let pod = site.start_leader("works");
     site.assert_silent();
 
@@ -136,7 +138,7 @@ fn a_process_is_frozen(site: Site<'_>) {
     site.wait_for_work(&pod, "relay");
 }
 
-fn the_leader_hands_over(site: Site<'_>) {
+fn the_leader_hands_over(site: &Site<'_>) {
     let old = site.start_leader("works");
     let new = site.start(1, "relay", "works");
     wait_until("the standby has the work's name", LONG, || {
@@ -153,9 +155,9 @@ fn the_leader_hands_over(site: Site<'_>) {
     Checker::check_replicas(&[old.sidecar, new.sidecar]).assert_clean("a handover of named work");
 }
 
-fn the_quorum_is_lost(mut site: Site<'_>) {
+fn the_quorum_is_lost(site: &Site<'_>) {
     let proxies = Vec::from_iter(site.nodes.iter().map(|url| Proxy::start(url.trim_start_matches("redis://"))));
-    site.nodes = proxies.iter().map(Proxy::url).collect();
+    let site = Site { nodes: proxies.iter().map(Proxy::url).collect(), ..*site };
     let pod = site.start_leader("works");
 
     proxies[1..].iter().for_each(|proxy| proxy.set(Mode::Refuse));
@@ -168,7 +170,7 @@ fn the_quorum_is_lost(mut site: Site<'_>) {
     site.assert_silent();
 }
 
-fn the_app_stops_in_order(site: Site<'_>) {
+fn the_app_stops_in_order(site: &Site<'_>) {
     let pod = site.start_leader("works");
 
     stop(&pod.app);
@@ -177,7 +179,7 @@ fn the_app_stops_in_order(site: Site<'_>) {
     assert!(pod.sidecar.leads(), "only a leader could have raised the alert");
 }
 
-fn a_rollout_renames_the_job(site: Site<'_>) {
+fn a_rollout_renames_the_job(site: &Site<'_>) {
     let leader = site.start_leader("works");
     let standby = site.start(1, "relay", "works");
     standby.sidecar.wait_for_holder(&leader.sidecar, LONG);
@@ -219,8 +221,8 @@ fn start_prometheus(ports: &[Arc<Port>]) -> Prometheus {
 #[test]
 #[ignore = "needs Prometheus and Python's libraries"]
 fn the_alert_fires_for_stalled_work_and_is_silent_otherwise() {
-    let cases = [
-        ("hang", a_task_hangs as fn(Site<'_>)),
+    let cases: [(&str, Case); 7] = [
+        ("hang", a_task_hangs),
         ("exceptions", a_task_always_raises),
         ("freeze", a_process_is_frozen),
         ("handover", the_leader_hands_over),
@@ -235,7 +237,7 @@ fn the_alert_fires_for_stalled_work_and_is_silent_otherwise() {
     std::thread::scope(|scope| {
         for ((lock, case), ports) in cases.into_iter().zip(ports.chunks(PODS)) {
             let site = Site { lock, ports, nodes: servers.urls(), prometheus: &prometheus };
-            scope.spawn(move || case(site));
+            scope.spawn(move || case(&site));
         }
     });
 }
