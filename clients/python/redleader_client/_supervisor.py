@@ -19,6 +19,8 @@ from ._settings import find_election
 from ._threads import Wakeup, start_thread
 
 _TICK = 0.05
+# Until its cancellation, a call is polled only for the stop event and for a suspension of the host.
+_IDLE_TICK = 2 * _TICK
 _ASK_INTERVAL = 0.25
 _CALL_INTERVAL = 1.0
 # The validity that a task asks for, and the time in which it must end after its cancellation.
@@ -183,10 +185,12 @@ class Supervisor:
         The cancellation is repeated during the last repeat_time before the exit, which is added to the call's second.
         """
         exit_at = call.valid_until - _EXIT_TIME
+        lead_time = STOP_TIME + repeat_time
         stop_time_left = STOP_TIME - _TICK
         ticked_at = _clock.now()
         while True:
-            call.watcher.wait(_TICK)
+            cancel_in = max(0, exit_at - lead_time - ticked_at)
+            call.watcher.wait(_TICK if call.is_cancelled else min(cancel_in, _IDLE_TICK))
             if call.has_ended:
                 return
 
@@ -198,7 +202,7 @@ class Supervisor:
             if call.is_cancelled:
                 # A pause of the process gives the task no time to stop, so it hardly counts.
                 stop_time_left -= min(now - ticked_at, 2 * _TICK)
-            elif self.stop_reason() or answer.token != call.token or exit_at - now <= STOP_TIME + repeat_time:
+            elif self.stop_reason() or answer.token != call.token or exit_at - now <= lead_time:
                 call.is_cancelled = True
                 cancel()
             ticked_at = now
