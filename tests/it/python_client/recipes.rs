@@ -163,6 +163,7 @@ fn hand_over_with_clock_skew(recipe: Recipe, variant: Variant) -> Trial {
     let trial = Trial::start(recipe, Variant { has_clock_skew: true, ..variant });
     // By the second tick, all workers have started.
     trial.next_tick();
+    let_time_pass("a long wait polls too seldom to notice the tick at once", PERIOD * 9 / 10);
     let last = trial.next_tick();
 
     trial.pod(&last).resign();

@@ -5,7 +5,9 @@ use std::time::Duration;
 use rustix::process::Signal;
 use test_support::singleton::{Fault, Queue, assert_each_slot_once, database, python, start_app};
 use test_support::witness::signal;
-use test_support::{LONG, Postgres, Process, Replica, ReplicaOptions, Servers, eventually, stays_true, wait_until};
+use test_support::{
+    LONG, Postgres, Process, Replica, ReplicaOptions, Servers, eventually, let_time_pass, stays_true, wait_until,
+};
 
 use super::{stall_majority, start, ttl};
 
@@ -85,13 +87,19 @@ fn a_successor_that_waited_on_the_fence_gets_its_whole_time() {
     let nodes = Servers::start(1);
     let sidecar = leader(&nodes);
 
-    let mut former_leader = postgres.client_as("postgres");
-    former_leader.args(["-c", "SELECT redleader_fence('report', 1); SELECT pg_sleep(8)"]);
-    let _former_leader = Process::start("psql", former_leader);
-    let sleeping = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
-    wait_until("the former leader holds the fence", LONG, || postgres.query(sleeping) == "1");
+    // The transaction stays open until the standard input ends.
+    let mut psql = postgres.client_as("postgres");
+    psql.args(["-c", "BEGIN; SELECT redleader_fence('report', 1)", "-f", "-"]);
+    let former_leader = Process::start("psql", psql);
+    let has_session =
+        |condition| postgres.query(&format!("SELECT count(*) FROM pg_stat_activity WHERE {condition}")) == "1";
+    wait_until("the former leader holds the fence", LONG, || has_session("state = 'idle in transaction'"));
 
     let successor = schedule("tests/programs/singleton/adapted.py 6 8", "report", &postgres, &sidecar);
+    wait_until("the successor waits on the fence", LONG, || has_session("wait_event_type = 'Lock'"));
+    let_time_pass("half of the limit passes", Duration::from_secs(4));
+    former_leader.close_stdin();
+
     wait_until("a slot is committed", LONG, || committed(&postgres) > 0);
     assert!(successor.ended().is_none(), "{:?}", successor.stderr());
 }
