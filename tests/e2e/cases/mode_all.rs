@@ -4,7 +4,9 @@ mod autoscaler;
 mod django;
 mod events;
 mod failures;
+mod fast_handover;
 mod node_loss;
+mod python_image;
 mod site;
 mod switches;
 mod ticks;
@@ -34,6 +36,9 @@ pub const CASES: &[Case] = &[
         .soak_only(),
     Case::new("all-django", django::rollout_and_scale_down, "a site with four workers runs each tick once")
         .after_installing(django::install)
+        .soak_only(),
+    Case::new("all-fast-handover", fast_handover::pauses, "a Python task pauses briefly, and never overlaps")
+        .after_installing(fast_handover::install)
         .soak_only(),
     Case::new("all-from-label", switches::label, "a release switches from mode label and back").soak_only(),
     Case::new("all-from-gated", switches::gated, "a switch from mode readiness costs no request").soak_only(),

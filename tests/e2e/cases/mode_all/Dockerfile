@@ -1,4 +1,4 @@
-# The image of django.rs, which puts the manual's lines in place of the comment CLIENT.
+# The image of python_image.rs, which puts the manual's lines in place of the comment CLIENT.
 # Like the official image, it runs as root.
 FROM python:3.13-slim
 WORKDIR /app

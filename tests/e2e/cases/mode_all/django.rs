@@ -1,19 +1,17 @@
 //! A Django site under gunicorn, with the Python client in its image and the guide's recipe for a store in memory.
 
+use super::python_image;
 use super::site::example_values;
 use super::traffic::Traffic;
-use crate::cluster::{Cluster, must_succeed, package, script, set_up_python};
+use crate::cluster::{Cluster, must_succeed, script, set_up_python};
 use crate::container_logs::ContainerLogs;
 use crate::release::{LONG, Release};
 use crate::witness::Witness;
 use test_support::figure;
-use test_support::markdown::code_block;
-use test_support::python_client::{MEMORY_RECIPE, Ticks, run_pip, site_with_recipe};
+use test_support::python_client::{MEMORY_RECIPE, Ticks, site_with_recipe};
 use test_support::wait::wait_until;
 
 const IMAGE: &str = "localhost/my-site:1";
-const PAGE: &str = "docs/reference/python.md";
-const HEADING: &str = "Adding it to an image";
 
 /// Builds the image while a registry is reachable.
 pub fn install() {
@@ -21,20 +19,10 @@ pub fn install() {
     image_archive();
 }
 
-/// Builds the site's image with the manual's command and Dockerfile lines, and returns the path of its archive.
+/// Builds the site's image, and returns the path of its archive.
 fn image_archive() -> String {
     let site = site_with_recipe(MEMORY_RECIPE, "gunicorn.conf.py");
-    let build = code_block(PAGE, HEADING, "sh").replace("../my-app", &site.path().to_string_lossy());
-    // The image is cached by its files, so the wheel must not depend on the time.
-    run_pip(package(), &format!("export SOURCE_DATE_EPOCH=1800000000\n{build}"));
-
-    let all = include_str!("../../../programs/web/requirements.txt").lines();
-    let needed = all.filter(|line| ["APScheduler=", "Django=", "gunicorn="].iter().any(|name| line.starts_with(name)));
-    site.write("requirements.txt", &Vec::from_iter(needed).join("\n"));
-
-    let dockerfile = include_str!("Dockerfile").replace("# CLIENT\n", &code_block(PAGE, HEADING, "dockerfile"));
-    site.write("Dockerfile", &dockerfile);
-    script("python-image", &[&site.path().to_string_lossy(), IMAGE]).trim().to_owned()
+    python_image::build(IMAGE, &site, &["APScheduler", "Django", "gunicorn"])
 }
 
 pub fn rollout_and_scale_down(cluster: &Cluster) {
