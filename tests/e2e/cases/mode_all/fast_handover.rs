@@ -1,4 +1,4 @@
-//! The pause of a Python task with `fast_handover=True`, at `resign` and in rollouts, for docs/reference/performance.md.
+//! The pause of a Python task with `fast_handover=True` at `resign` and in rollouts, for the performance page.
 
 use std::time::Duration;
 
