@@ -11,6 +11,9 @@ use super::app::{App, Program, name_of};
 use super::checker::{self, Freeze, Overlap};
 use super::forwarder::Forwarder;
 
+/// The time after which work counts as running. A predecessor that still works has logged that by then.
+const MIN_WORK_MICROS: u64 = 150_000;
+
 /// The binary of a pod's sidecar, and its apps.
 #[derive(Clone)]
 pub struct PodSpec {
@@ -85,8 +88,9 @@ impl Pod {
 
         let token = status["token"].as_u64().unwrap();
         let mut recent = self.present_executions();
+        recent.retain(|execution| execution.end > since.max(execution.start + MIN_WORK_MICROS));
         // A scheduler's job does not know the token.
-        recent.retain(|execution| execution.end > since && [token, 0].contains(&execution.token));
+        recent.retain(|execution| [token, 0].contains(&execution.token));
         let mut names = self.apps.iter().flat_map(|app| &app.program.names);
         names.all(|name| recent.iter().any(|execution| name_of(execution) == name)).then_some(token)
     }
