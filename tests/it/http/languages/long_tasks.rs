@@ -56,7 +56,7 @@ impl Pod {
     }
 
     pub fn spans(&self) -> Vec<Span> {
-        let span = |task: Connection| Some(Span { began: *task.arrivals.first()?, ended: task.closed_at });
+        let span = |task: Connection| Some(Span { began: *task.arrivals.first()?, ended: task.ended_at() });
         self.tasks().into_iter().filter_map(span).collect()
     }
 

@@ -3,8 +3,10 @@
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use test_support::boot_ms;
 
@@ -28,9 +30,31 @@ pub struct Connection {
     pub arrivals: Vec<u64>,
     /// The boot time at which it was closed.
     pub closed_at: Option<u64>,
+    fin_seen_at: Arc<OnceLock<u64>>,
+}
+
+/// The open sockets of all stores, with their [`Connection::ended_at`].
+static SOCKETS: Mutex<Vec<(TcpStream, Arc<OnceLock<u64>>)>> = Mutex::new(Vec::new());
+
+/// Asks the kernel which connections have ended, and returns a time after that. A successor can start within
+/// milliseconds, and on a busy host before the thread of its predecessor's connection has run.
+fn time_after_all_ends() -> u64 {
+    SOCKETS.lock().unwrap().retain(|(socket, ended_at)| {
+        let has_ended = poll(&mut [PollFd::new(socket, PollFlags::RDHUP)], Some(&Timespec::default())) == Ok(1);
+        if has_ended {
+            ended_at.get_or_init(boot_ms);
+        }
+        !has_ended
+    });
+    boot_ms()
 }
 
 impl Connection {
+    /// Returns the boot time at which its end was first seen, which may be before its last lines were read.
+    pub fn ended_at(&self) -> Option<u64> {
+        self.fin_seen_at.get().copied()
+    }
+
     pub const fn is_open(&self) -> bool {
         self.closed_at.is_none()
     }
@@ -47,17 +71,19 @@ impl Store {
         let connections = Arc::new(Mutex::new(Vec::new()));
         let all = Arc::clone(&connections);
         let address = listen(move |client| {
+            let fin_seen_at = Arc::new(OnceLock::new());
+            SOCKETS.lock().unwrap().push((client.try_clone().unwrap(), Arc::clone(&fin_seen_at)));
             let index = {
                 let mut all = all.lock().unwrap();
-                all.push(Connection { lines: Vec::new(), arrivals: Vec::new(), closed_at: None });
+                all.push(Connection { lines: Vec::new(), arrivals: Vec::new(), closed_at: None, fin_seen_at });
                 all.len() - 1
             };
             for line in BufReader::new(client).lines().map_while(Result::ok) {
                 let connection = &mut all.lock().unwrap()[index];
                 connection.lines.push(line);
-                connection.arrivals.push(boot_ms());
+                connection.arrivals.push(time_after_all_ends());
             }
-            all.lock().unwrap()[index].closed_at = Some(boot_ms());
+            all.lock().unwrap()[index].closed_at = Some(time_after_all_ends());
         });
         Self { address, connections }
     }
