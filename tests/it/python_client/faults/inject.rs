@@ -114,7 +114,14 @@ fn freeze_app(world: &mut World, leader: Leadership) {
     world.freezes.push(Freeze { pod: pod.sidecar.identity().to_owned(), token: leader.token, at: wall_micros() });
     pod.apps[0].process.freeze();
 
-    world.begin_handover(leader);
+    // A standby that has resigned repeatedly is in a cooldown, so the frozen app's pod can win again.
+    wait_until("the standby leads", LONG, || {
+        if let Some(token) = pod.token() {
+            world.begin_handover(Leadership { token, ..leader });
+        }
+        world.pods[leader.standby()].token().is_some()
+    });
+
     world.wait_for_work_after(leader.token);
     pod.apps[0].process.signal(Signal::CONT);
 }

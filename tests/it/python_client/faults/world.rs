@@ -72,21 +72,19 @@ impl Pod {
         self.apps.iter().flat_map(App::present_executions).collect()
     }
 
+    /// Returns the token if the pod leads.
+    pub fn token(&self) -> Option<u64> {
+        let status = self.sidecar.leader_json();
+        (status["leading"] == true).then(|| status["token"].as_u64().unwrap())
+    }
+
     /// Returns the token if the pod leads, and each name has run with that token after `since`.
     fn working_token(&self, since: u64) -> Option<u64> {
         for app in &self.apps {
             assert!(app.process.ended().is_none(), "an app of {} has exited", self.sidecar.identity());
         }
-        if self.sidecar.is_stopped() {
-            return None;
-        }
 
-        let status = self.sidecar.leader_json();
-        if status["leading"] != true {
-            return None;
-        }
-
-        let token = status["token"].as_u64().unwrap();
+        let token = self.token()?;
         let mut recent = self.present_executions();
         recent.retain(|execution| execution.end > since.max(execution.start + MIN_WORK_MICROS));
         // A scheduler's job does not know the token.
