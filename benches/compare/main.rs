@@ -20,7 +20,9 @@ mod many;
 mod numbers;
 mod page;
 mod process;
+mod proxies;
 mod proxy;
+mod proxy_bodies;
 mod proxy_tcp;
 mod readyz;
 mod release;
@@ -35,13 +37,14 @@ mod wrk;
 type Part = (&'static str, fn() -> page::Text);
 
 /// The sections of the page.
-const PUBLISHED: [Part; 6] = [
+const PUBLISHED: [Part; 7] = [
     ("rounds", rounds::nearby),
     ("far", rounds::far_or_broken),
     ("crowd", crowd::measure),
     ("leases", leases::measure),
     ("many", many::measure),
     ("proxy", proxy::measure),
+    ("proxy-bodies", proxy_bodies::measure),
 ];
 
 /// These compare redleader with itself or its last release to find regressions, so their results are only printed.

@@ -1,82 +1,27 @@
 //! A comparison of the release binary's proxy with HAProxy. Both take turns in front of the same app.
 
-use std::process::Command;
-
 use crate::numbers::{short, table};
-use crate::page::{Text, output_of};
-use crate::process::busy_ms;
-use crate::wrk::{Reuse, SECONDS, load, pin, two_cpus};
-use test_support::{
-    Flavour, Port, Process, Released, Replica, ReplicaOptions, SOON, Servers, TempDir, eventually, get, percentile,
-    scale, setting,
-};
+use crate::page::Text;
+use crate::proxies::{BODY, Haproxy, Path, Program, Protocol, Proxies, Role, Route, version};
+use crate::wrk::{Reuse, Traffic, pin, two_cpus};
+use test_support::{Port, Released, percentile, scale, setting};
 
 const CONNECTIONS: u32 = 32;
-const BODY: &str = "Hello, world!";
-/// The names of the compared paths from the client to the app.
-const PATHS: [&str; 4] = ["`http`, leader", "`http`, leader, no keep-alive", "`http`, standby", "`tcp`, leader"];
+/// The duration of one run.
+const SECONDS: u64 = 2;
+/// The compared paths from the client to the app.
+const PATHS: [(Path, Reuse); 4] = [
+    (Path(Protocol::Http, Role::Leader), Reuse::KeepAlive),
+    (Path(Protocol::Http, Role::Leader), Reuse::Never),
+    (Path(Protocol::Http, Role::Standby), Reuse::KeepAlive),
+    (Path(Protocol::Tcp, Role::Leader), Reuse::KeepAlive),
+];
 /// The index of the path through a standby.
 const STANDBY: usize = 2;
 
-/// An HAProxy process with one thread.
-pub struct Haproxy {
-    pub process: Process,
-    pub port: Port,
-}
-
-impl Haproxy {
-    pub fn start(settings: &[&str]) -> Self {
-        let (port, directory) = (Port::claim(), TempDir::new());
-        let config = format!(
-            "global\nnbthread 1\n\
-             defaults\ntimeout connect 5s\ntimeout client 50s\ntimeout server 50s\n\
-             listen bench\nbind {}\n{}\n",
-            port.address(),
-            settings.join("\n")
-        );
-        let mut command = Command::new("haproxy");
-        command.arg("-db").arg("-f").arg(directory.write("haproxy.cfg", &config));
-        let process = Process::start("haproxy", command);
-        wait_for_app(&port);
-        Self { process, port }
-    }
-
-    fn in_front_of(next: &Self, settings: &[&str]) -> Self {
-        Self::start(&[settings, &[&format!("server next {}", next.port.address())]].concat())
-    }
-}
-
-/// A replica with an `http` and a `tcp` proxy port.
-struct Sidecar {
-    replica: Replica,
-    http: Port,
-    tcp: Port,
-    _peer: Port,
-}
-
-impl Sidecar {
-    /// Starts the binary that an environment variable names. Each binary has a lock of its own.
-    fn start(variable: &str, identity: &str, servers: &Servers, app_ports: [&Port; 2]) -> Self {
-        let binary = setting(variable).unwrap_or_else(|| panic!("scripts/bench sets {variable}"));
-        let [http, tcp, peer] = [(); 3].map(|()| Port::claim());
-        let [app_http, app_tcp] = app_ports.map(Port::address);
-        let proxies = format!("http:{}={app_http},tcp:{}={app_tcp}", http.address(), tcp.address());
-        let options = ReplicaOptions::new(variable, identity, &servers.urls()).binary(binary.into());
-        let replica = options.args(["--proxy", &proxies, "--peer-address", &peer.address()]).start();
-        wait_for_app(&http);
-        Self { replica, http, tcp, _peer: peer }
-    }
-}
-
-fn wait_for_app(port: &Port) {
-    let is_served = || get(&port.address(), "/").is_ok_and(|response| response.body == BODY);
-    eventually("the app's response arrives", SOON, || is_served().then_some(()));
-}
-
-/// The address that the client calls, the proxy processes behind it, and the results so far.
+/// A route to the app, and its results so far.
 struct Contender {
-    address: String,
-    pids: Vec<u32>,
+    route: Route,
     reuse: Reuse,
     runs: Vec<Run>,
 }
@@ -90,23 +35,19 @@ struct Run {
 }
 
 impl Contender {
-    fn new(port: &Port, pids: &[u32]) -> Self {
-        Self { address: port.address(), pids: pids.to_vec(), reuse: Reuse::KeepAlive, runs: Vec::new() }
-    }
-
-    fn without_keep_alive(self) -> Self {
-        Self { reuse: Reuse::Never, ..self }
+    const fn new(route: Route, reuse: Reuse) -> Self {
+        Self { route, reuse, runs: Vec::new() }
     }
 
     /// Adds one run. `direct_us` is the latency without a proxy, which is subtracted.
     fn take_turn(&mut self, [app_cpu, proxy_cpu]: [u32; 2], direct_us: f64) {
-        let busy_us = || self.pids.iter().map(|pid| busy_ms(*pid)).sum::<u64>() as f64 * 1000.0;
-        let before = busy_us();
-        let full = load(&self.address, CONNECTIONS, self.reuse, app_cpu);
-        let spent_us = busy_us() - before;
+        let traffic = |connections| Traffic { path: "/", upload: 0, connections, reuse: self.reuse, seconds: SECONDS };
+        let before = self.route.busy_us();
+        let full = traffic(CONNECTIONS).send(&self.route.address, app_cpu);
+        let spent_us = self.route.busy_us() - before;
         // On the app's CPU, only proxied requests would wake another CPU. That cost is the same for every proxy, and
         // would pull the ratio towards 1.
-        let single = load(&self.address, 1, self.reuse, proxy_cpu);
+        let single = traffic(1).send(&self.route.address, proxy_cpu);
         self.runs.push(Run {
             per_second: full.requests * 1e6 / full.duration_us,
             cpu_us: spent_us / full.requests,
@@ -125,40 +66,15 @@ type Figure = fn(&Run) -> f64;
 pub fn measure() -> Text {
     let cpus @ [app_cpu, proxy_cpu] = two_cpus();
     let respond = format!("http-request return status 200 content-type text/plain string \"{BODY}\"");
-    // Each `--proxy` needs its own port of the app.
     let second_port = Port::claim();
     let app = Haproxy::start(&["mode http", &format!("bind {}", second_port.address()), &respond]);
-    let servers = Servers::of(Flavour::Redis70, 3);
-    let start_pair =
-        |variable| ["a", "b"].map(|identity| Sidecar::start(variable, identity, &servers, [&app.port, &second_port]));
-    let [leader, standby] = start_pair("REDLEADER_RELEASE_BIN");
-    let [last_leader, last_standby] = start_pair("REDLEADER_LAST_RELEASE_BIN");
-    let token = "http-request set-header Redleader-Token 1798761600000000";
-    let http = Haproxy::in_front_of(&app, &["mode http", "option forwardfor", token]);
-    let first_hop = Haproxy::in_front_of(&http, &["mode http", "option forwardfor"]);
-    let tcp = Haproxy::in_front_of(&app, &["mode tcp"]);
-
-    let ours = |port, sidecars: &[&Sidecar]| {
-        Contender::new(port, &sidecars.iter().map(|sidecar| sidecar.replica.pid()).collect::<Vec<_>>())
-    };
-    let theirs = |hops: &[&Haproxy]| {
-        Contender::new(&hops[0].port, &hops.iter().map(|hop| hop.process.pid()).collect::<Vec<_>>())
-    };
-    let mut direct = Contender::new(&app.port, &[]);
-    let mut pairs = [
-        [ours(&leader.http, &[&leader]), theirs(&[&http])],
-        [ours(&leader.http, &[&leader]), theirs(&[&http])].map(Contender::without_keep_alive),
-        [ours(&standby.http, &[&standby, &leader]), theirs(&[&first_hop, &http])],
-        [ours(&leader.tcp, &[&leader]), theirs(&[&tcp])],
-    ];
-    let mut last_release = ours(&last_standby.http, &[&last_standby, &last_leader]);
     pin(app.process.pid(), app_cpu);
-    pairs
-        .iter()
-        .flatten()
-        .chain([&last_release])
-        .flat_map(|contender| &contender.pids)
-        .for_each(|pid| pin(*pid, proxy_cpu));
+    let proxies = Proxies::start([&app.port, &second_port], proxy_cpu);
+
+    let contender = |program, (path, reuse)| Contender::new(proxies.route(program, path), reuse);
+    let mut direct = Contender::new(Route { address: app.port.address(), pids: Vec::new() }, Reuse::KeepAlive);
+    let mut pairs = PATHS.map(|path| [Program::Redleader, Program::Haproxy].map(|program| contender(program, path)));
+    let mut last_release = contender(Program::LastRelease, PATHS[STANDBY]);
 
     let runs = setting("RUNS").map_or(scale().pick(5, 25), |runs| runs.parse().expect("RUNS is a number"));
     for turn in 0..runs {
@@ -171,9 +87,7 @@ pub fn measure() -> Text {
         }
         last_release.take_turn(cpus, direct.runs[turn].latency_us);
     }
-    let sidecars = [&leader, &standby, &last_leader, &last_standby];
-    let elections = sidecars.map(|sidecar| sidecar.replica.logged("elected").len());
-    assert_eq!(elections, [1, 0, 1, 0], "the leader changed during the measurement");
+    proxies.assert_same_leaders();
     println!("{}", against_last_release(&pairs[STANDBY][0], &last_release));
     Text { title: "Comparison with HAProxy", headline: headline(&pairs[0]), body: body(&direct, &pairs) }
 }
@@ -192,21 +106,14 @@ fn headline([ours, theirs]: &[Contender; 2]) -> String {
 
 /// Formats one figure for all paths: both medians, their ratio, and the range of the ratios of single runs.
 fn compared(pairs: &[[Contender; 2]], figure: Figure) -> String {
-    let line = |(path, [ours, theirs]): (&str, &[Contender; 2])| {
+    let line = |((path, reuse), [ours, theirs]): ((Path, Reuse), &[Contender; 2])| {
         let ratios = || ours.runs.iter().zip(&theirs.runs).map(|(ours, theirs)| figure(ours) / figure(theirs));
         let range = format!("{:.2} to {:.2}", ratios().fold(f64::MAX, f64::min), ratios().fold(f64::MIN, f64::max));
         let (ours, theirs) = (ours.median(figure), theirs.median(figure));
-        vec![path.to_owned(), short(ours), short(theirs), format!("{:.2}", ours / theirs), range]
+        vec![format!("{path}{}", reuse.suffix()), short(ours), short(theirs), format!("{:.2}", ours / theirs), range]
     };
     let lines: Vec<_> = PATHS.into_iter().zip(pairs).map(line).collect();
     table(&["path", "redleader", "HAProxy", "ratio", "ratio in single runs"], &lines)
-}
-
-/// Returns the upstream version of a program, without Debian's additions.
-fn version(program: &str) -> String {
-    let output = output_of(program, &["-v"]);
-    let mut words = output.split([' ', '/', '-', '+']);
-    words.find(|word| word.starts_with(|ch: char| ch.is_ascii_digit())).unwrap_or_default().to_owned()
 }
 
 /// Compares the throughput through a standby with that of the newest release.

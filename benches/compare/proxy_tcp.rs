@@ -8,7 +8,7 @@ use std::process::Command;
 use crate::numbers::{short, table};
 use crate::page::Text;
 use crate::process::busy_ms;
-use crate::proxy::Haproxy;
+use crate::proxies::Haproxy;
 use crate::wrk::{pin, two_cpus};
 use test_support::{Flavour, Port, Released, Replica, ReplicaOptions, SOON, Servers, percentile, run, scale, setting};
 

@@ -5,9 +5,6 @@ use std::time::Duration;
 
 use test_support::{SOON, TempDir, run};
 
-/// The duration of one run, in seconds.
-pub const SECONDS: u64 = 2;
-
 /// A script that prints unrounded results. It defines no other hook, so wrk runs no Lua for each request.
 const REPORT: &str = r#"
 function done(summary, latency)
@@ -25,6 +22,27 @@ pub enum Reuse {
     Never,
 }
 
+impl Reuse {
+    /// Returns the end of a row's name in a table.
+    pub const fn suffix(self) -> &'static str {
+        match self {
+            Self::KeepAlive => "",
+            Self::Never => ", no keep-alive",
+        }
+    }
+}
+
+/// The requests of one run.
+#[derive(Clone, Copy)]
+pub struct Traffic {
+    pub path: &'static str,
+    /// The size of each request's body. Without one, the method is GET.
+    pub upload: usize,
+    pub connections: u32,
+    pub reuse: Reuse,
+    pub seconds: u64,
+}
+
 /// The result of one run.
 pub struct Load {
     pub requests: f64,
@@ -32,22 +50,31 @@ pub struct Load {
     pub p50_us: f64,
 }
 
-/// Runs wrk on one CPU. Panics if a request fails, because a quick error would count as throughput.
-pub fn load(address: &str, connections: u32, reuse: Reuse, cpu: u32) -> Load {
-    let directory = TempDir::new();
-    let mut command = Command::new("taskset");
-    command.args(["--cpu-list", &cpu.to_string(), "wrk", "--threads", "1", "--connections", &connections.to_string()]);
-    command.args(["--duration", &SECONDS.to_string(), "--script"]).arg(directory.write("report.lua", REPORT));
-    if reuse == Reuse::Never {
-        command.args(["--header", "Connection: close"]);
-    }
-    command.arg(format!("http://{address}/"));
-    let output = run("wrk", command, Duration::from_secs(SECONDS) + SOON);
-    let result = output.stdout.lines().find_map(|line| line.strip_prefix("result")).unwrap_or_default();
-    let numbers: Vec<f64> = result.split_whitespace().map(|number| number.parse().unwrap()).collect();
-    match numbers[..] {
-        [requests, duration_us, p50_us, 0.0] if requests > 0.0 => Load { requests, duration_us, p50_us },
-        _ => panic!("wrk or one of its requests failed:\n{}{}", output.stdout, output.stderr),
+impl Traffic {
+    /// Runs wrk on one CPU. Panics if a request fails, because a quick error would count as throughput.
+    pub fn send(self, address: &str, cpu: u32) -> Load {
+        let directory = TempDir::new();
+        let mut script = REPORT.to_owned();
+        if self.upload > 0 {
+            script += &format!("wrk.method = 'POST'\nwrk.body = string.rep('x', {})\n", self.upload);
+        }
+
+        let mut command = Command::new("taskset");
+        command.args(["--cpu-list", &cpu.to_string(), "wrk", "--threads", "1"]);
+        command.args(["--connections", &self.connections.to_string(), "--duration", &self.seconds.to_string()]);
+        command.arg("--script").arg(directory.write("report.lua", &script));
+        if self.reuse == Reuse::Never {
+            command.args(["--header", "Connection: close"]);
+        }
+        command.arg(format!("http://{address}{}", self.path));
+        let output = run("wrk", command, Duration::from_secs(self.seconds) + SOON);
+
+        let result = output.stdout.lines().find_map(|line| line.strip_prefix("result")).unwrap_or_default();
+        let numbers: Vec<f64> = result.split_whitespace().map(|number| number.parse().unwrap()).collect();
+        match numbers[..] {
+            [requests, duration_us, p50_us, 0.0] if requests > 0.0 => Load { requests, duration_us, p50_us },
+            _ => panic!("wrk or one of its requests failed:\n{}{}", output.stdout, output.stderr),
+        }
     }
 }
 

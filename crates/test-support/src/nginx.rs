@@ -5,7 +5,7 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
-use super::process::Process;
+use super::process::{Line, Process};
 use super::temp::TempDir;
 use super::wait::{SOON, eventually, wait_until, within};
 
@@ -41,6 +41,12 @@ impl Nginx {
     /// Returns the directory that relative paths in the configuration refer to.
     pub const fn directory(&self) -> &TempDir {
         &self.directory
+    }
+
+    /// Returns the process ID of the only worker.
+    pub fn worker_pid(&self) -> u32 {
+        let started = |line: &Line| line.text.split_once("start worker process ")?.1.parse().ok();
+        eventually("the worker starts", SOON, || self.process.stderr().iter().rev().find_map(started))
     }
 
     /// Reloads the configuration, and waits until the former worker has exited.

@@ -1,0 +1,179 @@
+//! The proxies that the benchmarks compare, all in front of one app.
+
+use std::fmt;
+use std::process::Command;
+
+use crate::page::output_of;
+use crate::process::threads_busy_ms;
+use crate::wrk::pin;
+use test_support::{Flavour, Port, Process, Replica, ReplicaOptions, SOON, Servers, TempDir, eventually, get, setting};
+
+/// The app's response at `/`.
+pub const BODY: &str = "Hello, world!";
+
+/// A compared program.
+#[derive(Clone, Copy)]
+pub enum Program {
+    Redleader,
+    LastRelease,
+    Haproxy,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    Http,
+    Tcp,
+}
+
+/// The replica that the client calls. A chain of two HAProxy processes takes the place of a standby and its leader.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    Leader,
+    Standby,
+}
+
+/// A way from the client to the app.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Path(pub Protocol, pub Role);
+
+impl fmt::Display for Path {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let protocol = if self.0 == Protocol::Http { "http" } else { "tcp" };
+        let role = if self.1 == Role::Leader { "leader" } else { "standby" };
+        write!(f, "`{protocol}`, {role}")
+    }
+}
+
+/// The address that a client calls, and the proxy processes behind it.
+pub struct Route {
+    pub address: String,
+    pub pids: Vec<u32>,
+}
+
+impl Route {
+    /// Returns the CPU time of the processes, in microseconds.
+    pub fn busy_us(&self) -> f64 {
+        self.pids.iter().map(|pid| threads_busy_ms(*pid) * 1000.0).sum()
+    }
+}
+
+/// Each array has the leader first, or the HAProxy that is nearest to the app.
+pub struct Proxies {
+    ours: [Sidecar; 2],
+    last: [Sidecar; 2],
+    http: [Haproxy; 2],
+    tcp: [Haproxy; 2],
+    _servers: Servers,
+}
+
+impl Proxies {
+    /// Starts all proxies on one CPU. Each `--proxy` needs its own port of the app, so `http` and `tcp` have one each.
+    pub fn start(app_ports @ [app_http, app_tcp]: [&Port; 2], cpu: u32) -> Self {
+        let servers = Servers::of(Flavour::Redis70, 3);
+        let start_pair = |variable| ["a", "b"].map(|identity| Sidecar::start(variable, identity, &servers, app_ports));
+        let ours = start_pair("REDLEADER_RELEASE_BIN");
+        let last = start_pair("REDLEADER_LAST_RELEASE_BIN");
+
+        let token = "http-request set-header Redleader-Token 1798761600000000";
+        let http = Haproxy::in_front_of(app_http, &["mode http", "option forwardfor", token]);
+        let first_http = Haproxy::in_front_of(&http.port, &["mode http", "option forwardfor"]);
+        let tcp = Haproxy::in_front_of(app_tcp, &["mode tcp"]);
+        let first_tcp = Haproxy::in_front_of(&tcp.port, &["mode tcp"]);
+
+        let proxies = Self { ours, last, http: [http, first_http], tcp: [tcp, first_tcp], _servers: servers };
+        proxies.sidecars().for_each(|sidecar| pin(sidecar.replica.pid(), cpu));
+        proxies.http.iter().chain(&proxies.tcp).for_each(|haproxy| pin(haproxy.process.pid(), cpu));
+        proxies
+    }
+
+    pub fn route(&self, program: Program, Path(protocol, role): Path) -> Route {
+        let of_sidecar = |sidecar: &Sidecar| {
+            let port = if protocol == Protocol::Http { &sidecar.http } else { &sidecar.tcp };
+            (port.address(), sidecar.replica.pid())
+        };
+        let of_haproxy = |haproxy: &Haproxy| (haproxy.port.address(), haproxy.process.pid());
+        let [leader, standby] = match (program, protocol) {
+            (Program::Redleader, _) => self.ours.each_ref().map(of_sidecar),
+            (Program::LastRelease, _) => self.last.each_ref().map(of_sidecar),
+            (Program::Haproxy, Protocol::Http) => self.http.each_ref().map(of_haproxy),
+            (Program::Haproxy, Protocol::Tcp) => self.tcp.each_ref().map(of_haproxy),
+        };
+
+        match role {
+            Role::Leader => Route { address: leader.0, pids: vec![leader.1] },
+            Role::Standby => Route { address: standby.0, pids: vec![standby.1, leader.1] },
+        }
+    }
+
+    /// Asserts that the routes have had their roles all the time.
+    pub fn assert_same_leaders(&self) {
+        let elections: Vec<usize> = self.sidecars().map(|sidecar| sidecar.replica.logged("elected").len()).collect();
+        assert_eq!(elections, [1, 0, 1, 0], "the leader changed during the measurement");
+    }
+
+    fn sidecars(&self) -> impl Iterator<Item = &Sidecar> {
+        self.ours.iter().chain(&self.last)
+    }
+}
+
+/// An HAProxy process with one thread.
+pub struct Haproxy {
+    pub process: Process,
+    pub port: Port,
+}
+
+impl Haproxy {
+    pub fn start(settings: &[&str]) -> Self {
+        let (port, directory) = (Port::claim(), TempDir::new());
+        let config = format!(
+            "global\nnbthread 1\n\
+             defaults\ntimeout connect 5s\ntimeout client 50s\ntimeout server 50s\n\
+             listen bench\nbind {}\n{}\n",
+            port.address(),
+            settings.join("\n")
+        );
+        let mut command = Command::new("haproxy");
+        command.arg("-db").arg("-f").arg(directory.write("haproxy.cfg", &config));
+        let process = Process::start("haproxy", command);
+        wait_for_app(&port);
+        Self { process, port }
+    }
+
+    fn in_front_of(next: &Port, settings: &[&str]) -> Self {
+        Self::start(&[settings, &[&format!("server next {}", next.address())]].concat())
+    }
+}
+
+/// A replica with an `http` and a `tcp` proxy port.
+struct Sidecar {
+    replica: Replica,
+    http: Port,
+    tcp: Port,
+    _peer: Port,
+}
+
+impl Sidecar {
+    /// Starts the binary that an environment variable names. Each binary has a lock of its own.
+    fn start(variable: &str, identity: &str, servers: &Servers, app_ports: [&Port; 2]) -> Self {
+        let binary = setting(variable).unwrap_or_else(|| panic!("scripts/bench sets {variable}"));
+        let [http, tcp, peer] = [(); 3].map(|()| Port::claim());
+        let [app_http, app_tcp] = app_ports.map(Port::address);
+        let proxies = format!("http:{}={app_http},tcp:{}={app_tcp}", http.address(), tcp.address());
+        let options = ReplicaOptions::new(variable, identity, &servers.urls()).binary(binary.into());
+        let replica = options.args(["--proxy", &proxies, "--peer-address", &peer.address()]).start();
+        wait_for_app(&http);
+        Self { replica, http, tcp, _peer: peer }
+    }
+}
+
+fn wait_for_app(port: &Port) {
+    let is_served = || get(&port.address(), "/").is_ok_and(|response| response.body == BODY);
+    eventually("the app's response arrives", SOON, || is_served().then_some(()));
+}
+
+/// Returns the upstream version of a program, without Debian's additions.
+pub fn version(program: &str) -> String {
+    let output = output_of("sh", &["-c", &format!("{program} -v 2>&1")]);
+    let mut words = output.split([' ', '/', '-', '+']);
+    words.find(|word| word.starts_with(|ch: char| ch.is_ascii_digit())).unwrap_or_default().to_owned()
+}

@@ -1,0 +1,189 @@
+//! The proxy's CPU time for pages, files and uploads, and the delay that downloads cause to other requests.
+
+use std::thread;
+
+use crate::numbers::{short, table};
+use crate::page::Text;
+use crate::proxies::{BODY, Path, Program, Protocol, Proxies, Role, Route, version};
+use crate::wrk::{Reuse, Traffic, pin, two_cpus};
+use test_support::{Nginx, Port, Released, percentile, scale, setting};
+
+const KIB: usize = 1024;
+const MIB: usize = 1024 * KIB;
+
+/// The app's files, whose path is their size. The last two are sizes for which nothing was tuned.
+const FILES: [(&str, usize); 5] =
+    [("1k", KIB), ("64k", 64 * KIB), ("4m", 4 * MIB), ("20k", 20 * KIB), ("300k", 300 * KIB)];
+const SMALL: Traffic = Traffic { path: "/1k", upload: 0, connections: 32, reuse: Reuse::KeepAlive, seconds: 1 };
+/// Few connections leave few transfers unfinished at the end of a run.
+const LARGE: Traffic = Traffic { path: "/4m", connections: 8, ..SMALL };
+const KINDS: [(&str, Traffic); 6] = [
+    ("1 KiB", SMALL),
+    ("20 KiB", Traffic { path: "/20k", ..SMALL }),
+    ("64 KiB", Traffic { path: "/64k", ..SMALL }),
+    ("300 KiB", Traffic { path: "/300k", ..SMALL }),
+    ("4 MiB", LARGE),
+    ("upload of 4 MiB", Traffic { path: "/upload", upload: 4 * MIB, ..LARGE }),
+];
+
+const ON_LEADER: [Path; 2] = [Path(Protocol::Http, Role::Leader), Path(Protocol::Tcp, Role::Leader)];
+const ON_STANDBY: [Path; 2] = [Path(Protocol::Http, Role::Standby), Path(Protocol::Tcp, Role::Standby)];
+const ALL: [Program; 3] = [Program::Redleader, Program::Haproxy, Program::LastRelease];
+
+/// The running servers, and the way to take turns on them.
+struct Bench {
+    proxies: Proxies,
+    app_cpu: u32,
+    proxy_cpu: u32,
+    runs: usize,
+}
+
+impl Bench {
+    /// Returns each program's median of a figure. The order alternates, because the host's load may drift.
+    fn medians<const N: usize>(&self, programs: [Program; N], path: Path, figure: impl Fn(&Route) -> f64) -> [f64; N] {
+        let mut samples = programs.map(|_| Vec::new());
+        for turn in 0..self.runs {
+            for place in 0..N {
+                let at = if turn % 2 == 0 { place } else { N - 1 - place };
+                samples[at].push(figure(&self.proxies.route(programs[at], path)));
+            }
+        }
+        samples.map(|samples| percentile(&samples, 50).unwrap())
+    }
+
+    fn cpu_us(&self, route: &Route, traffic: Traffic) -> f64 {
+        let before = route.busy_us();
+        let load = traffic.send(&route.address, self.app_cpu);
+        (route.busy_us() - before) / load.requests
+    }
+
+    /// Returns the median latency of small requests on one connection, while eight others download large files.
+    fn latency_beside_downloads_us(&self, route: &Route) -> f64 {
+        thread::scope(|scope| {
+            scope.spawn(|| Traffic { seconds: 3, ..LARGE }.send(&route.address, self.app_cpu));
+
+            // Without the downloads, requests are many times as frequent, and would decide the median.
+            let small = Traffic { connections: 1, ..SMALL };
+            let _warm_up = small.send(&route.address, self.proxy_cpu);
+            small.send(&route.address, self.proxy_cpu).p50_us
+        })
+    }
+
+    /// Returns a table of the ratios to HAProxy's CPU time, with a row for each path.
+    fn other_paths(&self) -> String {
+        let paths = ON_STANDBY.map(|path| (path, Reuse::KeepAlive)).into_iter();
+        let row = |(path, reuse): (Path, Reuse)| {
+            let ratios = KINDS.map(|(_, traffic)| {
+                let cpu_us = |route: &Route| self.cpu_us(route, Traffic { reuse, ..traffic });
+                let [ours, theirs] = self.medians([Program::Redleader, Program::Haproxy], path, cpu_us);
+                format!("{:.2}", ours / theirs)
+            });
+            [&[format!("{path}{}", reuse.suffix())][..], &ratios].concat()
+        };
+        let rows: Vec<_> = paths.chain(ON_LEADER.map(|path| (path, Reuse::Never))).map(row).collect();
+        table(&[&["path"][..], &KINDS.map(|(name, _)| name)].concat(), &rows)
+    }
+}
+
+/// The medians of one figure, in the order of [`ALL`].
+struct Comparison {
+    name: String,
+    medians: [f64; 3],
+}
+
+fn compared(first_column: &str, comparisons: &[Comparison]) -> String {
+    let last = Released::newest().version;
+    let row = |Comparison { name, medians: medians @ [ours, haproxy, released] }: &Comparison| {
+        let ratios = [haproxy, released].map(|theirs| format!("{:.2}", ours / theirs));
+        [&[name.clone()][..], &medians.map(short), &ratios].concat()
+    };
+    let head = [first_column, "redleader", "HAProxy", last, "ratio to HAProxy", &format!("ratio to {last}")];
+    table(&head, &comparisons.iter().map(row).collect::<Vec<_>>())
+}
+
+/// Starts nginx. It answers an upload only after it has read all of it, as an app does.
+fn start_app(ports: [&Port; 2], cpu: u32) -> Nginx {
+    let [first, second] = ports.map(Port::address);
+    let server = format!(
+        "keepalive_requests 1000000000;
+         server {{
+             listen {first}; listen {second}; root .;
+             location = / {{ return 200 '{BODY}'; }}
+             location = /upload {{
+                 client_max_body_size 0; client_body_buffer_size 8m;
+                 proxy_pass_request_body off; proxy_set_header Content-Length ''; proxy_method GET;
+                 proxy_pass http://{first}/;
+             }}
+         }}"
+    );
+    let app = Nginx::start(&first, &server);
+    for (name, size) in FILES {
+        app.directory().write(name, &"x".repeat(size));
+    }
+    pin(app.worker_pid(), cpu);
+    app
+}
+
+pub fn measure() -> Text {
+    let [app_cpu, proxy_cpu] = two_cpus();
+    let ports = [(); 2].map(|()| Port::claim());
+    let _app = start_app(ports.each_ref(), app_cpu);
+    let runs = setting("RUNS").map_or(scale().pick(5, 15), |runs| runs.parse().expect("RUNS is a number"));
+    let bench = Bench { proxies: Proxies::start(ports.each_ref(), proxy_cpu), app_cpu, proxy_cpu, runs };
+
+    let mut cpu = Vec::new();
+    for path in ON_LEADER {
+        for (kind, traffic) in KINDS {
+            let medians = bench.medians(ALL, path, |route| bench.cpu_us(route, traffic));
+            cpu.push(Comparison { name: format!("{path}, {kind}"), medians });
+        }
+    }
+    let latency = ON_LEADER.map(|path| Comparison {
+        name: path.to_string(),
+        medians: bench.medians(ALL, path, |route| bench.latency_beside_downloads_us(route)),
+    });
+    let other_paths = bench.other_paths();
+    bench.proxies.assert_same_leaders();
+
+    let ratio = |name: &str| {
+        let [ours, haproxy, _] = cpu.iter().find(|comparison| comparison.name == name).unwrap().medians;
+        ours / haproxy
+    };
+    let headline = format!(
+        "On the leader's `http` port, the proxy needs {:.2} times HAProxy's CPU time for 1 KiB, {:.2} times for 64 KiB, \
+         and {:.2} times for 4 MiB.",
+        ratio("`http`, leader, 1 KiB"),
+        ratio("`http`, leader, 64 KiB"),
+        ratio("`http`, leader, 4 MiB")
+    );
+    let body = format!(
+        "\
+The proxies, their pinning and the paths are those of the [comparison with HAProxy](#comparison-with-haproxy), which keeps its default buffers.
+The app is nginx {nginx} with one worker, and wrk has {small} connections, or {large} for 4 MiB.
+Each figure is the median of {runs} alternating runs of {seconds} s, in which no request failed.
+
+### CPU time on the leader
+
+The table shows the user and system time of the proxy in µs per request, on kept connections.
+
+{cpu}
+### CPU time through a standby, and on new connections
+
+The table shows the ratio to HAProxy's CPU time.
+
+{other_paths}
+### Latency beside downloads
+
+The table shows the p50 latency in µs of requests for 1 KiB on one connection, while {large} others download 4 MiB.
+It includes the wait for nginx, which serves the downloads too.
+
+{latency}",
+        nginx = version("nginx"),
+        small = SMALL.connections,
+        large = LARGE.connections,
+        seconds = SMALL.seconds,
+        cpu = compared("traffic", &cpu),
+        latency = compared("path", &latency),
+    );
+    Text { title: "Large bodies through the proxy", headline, body }
+}
