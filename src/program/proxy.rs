@@ -25,6 +25,7 @@ mod link_local;
 mod log;
 mod lost_streams;
 mod queue;
+mod read_limit;
 mod router;
 mod server;
 mod settings;
@@ -33,6 +34,7 @@ mod socket;
 mod status;
 mod stream;
 mod switch;
+mod turns;
 mod upstream;
 
 use std::io;
@@ -107,6 +109,7 @@ impl Proxy {
         runtime.block_on(Connector::default().check(&context.settings))?;
         let _inside = runtime.enter();
 
+        read_limit::fill_budgets(context.settings.max_connections);
         let router = Rc::new(Router::new(context, self.status));
         for listener in listeners {
             spawn_local(listener.serve(Rc::clone(&router))?);

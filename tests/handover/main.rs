@@ -30,6 +30,7 @@ mod holding;
 mod hosts;
 mod http2;
 mod journal;
+mod large_bodies;
 mod liveness;
 mod nodes;
 mod pod;

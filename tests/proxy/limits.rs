@@ -1,7 +1,7 @@
 //! Memory, the connection limit and the open file limit. Load on the proxy must cost no extend and no probe.
 
 use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::net::{Shutdown, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -134,10 +134,12 @@ fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_pr
     pod.token();
     ask(&pod.address(), &request("GET /", ""));
     let slowest = undisturbed(&pod.replica, || {
+        // Only an optimised binary has room for all 2,500 slow readers of the manual.
+        let slow_readers = scale().pick(1_000, 2_500);
         let crowds = [
-            measured_crowd(&pod, "idle connection", 8_000, "/status/200", 4),
+            measured_crowd(&pod, "idle connection", 9_000 - slow_readers, "/status/200", 4),
             measured_crowd(&pod, "event stream", 1_000, "/events", 1),
-            measured_crowd(&pod, "slow reader", 1_000, "/download/1000000", BLOCK),
+            measured_crowd(&pod, "slow reader", slow_readers, "/download/1000000", BLOCK),
         ];
         pod.wait_for_metric("proxy_connections", &[], 10_000);
         pod.replica.wait_for_extend(SOON);
@@ -150,6 +152,33 @@ fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_pr
     });
     figure("slowest probe alongside 10,000 proxy connections", &format!("{slowest} ms"));
     assert_eq!(ask(&pod.address(), &request("GET /", "")).status(), 200);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn eight_downloads_cost_no_extend_and_no_probe_and_let_other_requests_pass() {
+    for protocol in ["http", "tcp"] {
+        let nodes = Servers::start(3);
+        let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()), protocol, App::http("a"));
+        pod.token();
+
+        let downloads = [(); 8].map(|()| Connection::open(&pod.address()));
+        let slowest = std::thread::scope(|scope| {
+            for mut socket in downloads.iter().map(Connection::socket) {
+                socket.write_all(request("GET /download/1000000", "").as_bytes()).unwrap();
+                socket.read_exact(&mut [0]).unwrap();
+                scope.spawn(move || std::io::copy(&mut socket, &mut std::io::sink()));
+            }
+
+            let slowest = undisturbed(&pod.replica, || {
+                pod.replica.wait_for_extend(SOON);
+                assert_eq!(ask(&pod.address(), &request("GET /", "")).status(), 200);
+            });
+            downloads.iter().for_each(|download| download.socket().shutdown(Shutdown::Both).unwrap());
+            slowest
+        });
+        figure(&format!("slowest probe alongside eight downloads on {protocol}"), &format!("{slowest} ms"));
+    }
 }
 
 #[test]

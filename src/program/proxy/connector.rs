@@ -16,11 +16,12 @@ use tokio::time::timeout;
 use tracing::debug;
 
 use super::link_local::{LinkLocal, LinkLocalCache};
+use super::read_limit::{SMALL_READ_BYTES, Window};
 use super::settings::{Port, Protocol, Settings};
 use super::socket;
 
-/// The receive buffer of a connection to the app. The app is local, so a small one is fast enough.
-const RECEIVE_BYTES: u32 = 32 * 1024;
+/// The receive buffer with a [`Window::Small`].
+const SMALL_WINDOW_BYTES: u32 = 32 * 1024;
 /// The alternate address on IPv4. 127.0.0.1 would reach the ports and virtual hosts that an app has for localhost.
 const ALTERNATE_IPV4: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 77);
 /// The timeout of the check at the start. It covers one retransmission of the SYN.
@@ -42,21 +43,21 @@ pub(super) struct Connector {
 
 impl Connector {
     /// Connects to the app of this port. `limit` applies to each attempt, because a busy thread delays the next one.
-    pub(super) async fn connect(&self, port: Port, limit: Duration) -> io::Result<TcpStream> {
+    pub(super) async fn connect(&self, port: Port, window: Window, limit: Duration) -> io::Result<TcpStream> {
         let alternate = match self.path(port)? {
-            Path::Direct => return open(None, port.app, limit).await,
+            Path::Direct => return open(None, port.app, window, limit).await,
             Path::Alternate(alternate) => alternate,
             Path::Pending => return Err(io::Error::other("the interface's link-local address is still tentative")),
         };
 
         // Only a refusal leads to the direct address. Clients can cause a timeout, by filling the app's backlog.
-        if let Some(stream) = open_unless_refused(port.app.ip(), alternate, limit).await? {
+        if let Some(stream) = open_unless_refused(port.app.ip(), alternate, window, limit).await? {
             return Ok(stream);
         }
-        let direct = open(None, port.app, limit).await?;
+        let direct = open(None, port.app, window, limit).await?;
 
         // The app may have opened its port on all addresses between the two attempts.
-        Ok(open_unless_refused(port.app.ip(), alternate, limit).await?.unwrap_or(direct))
+        Ok(open_unless_refused(port.app.ip(), alternate, window, limit).await?.unwrap_or(direct))
     }
 
     /// Fails if a firewall drops connections to an alternate address, as the kubelet's does in the host's network
@@ -68,7 +69,7 @@ impl Connector {
             // The peer port is closed at that address, so the kernel answers, and the app notices nothing.
             alternate.set_port(settings.peer_address.port());
             let own_ip = port.app.ip();
-            if let Err(err) = open_unless_refused(own_ip, alternate, CHECK_LIMIT).await {
+            if let Err(err) = open_unless_refused(own_ip, alternate, Window::Small, CHECK_LIMIT).await {
                 return Err(io::Error::other(format!(
                     "cannot connect from {own_ip} to {} ({err}): allow that in the firewall, or name the app's IP in \
                      --proxy (chart value proxy.appAddress=pod), with which remote clients look local to the app",
@@ -101,17 +102,24 @@ impl Connector {
     }
 }
 
-async fn open_unless_refused(from: IpAddr, to: SocketAddr, limit: Duration) -> io::Result<Option<TcpStream>> {
-    match open(Some(from.to_canonical()), to, limit).await {
+async fn open_unless_refused(
+    from: IpAddr,
+    to: SocketAddr,
+    window: Window,
+    limit: Duration,
+) -> io::Result<Option<TcpStream>> {
+    match open(Some(from.to_canonical()), to, window, limit).await {
         Err(err) if err.kind() == ErrorKind::ConnectionRefused => Ok(None),
         opened => opened.map(Some),
     }
 }
 
-async fn open(from: Option<IpAddr>, to: SocketAddr, limit: Duration) -> io::Result<TcpStream> {
+async fn open(from: Option<IpAddr>, to: SocketAddr, window: Window, limit: Duration) -> io::Result<TcpStream> {
     let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    socket.set_recv_buffer_size(RECEIVE_BYTES)?;
     socket::configure(&socket)?;
+    if window == Window::Small {
+        socket.set_recv_buffer_size(SMALL_WINDOW_BYTES)?;
+    }
 
     if let Some(from) = from {
         // `bind` would otherwise search for a port that no connection has, even in TIME_WAIT. gVisor may lack this.
@@ -121,5 +129,9 @@ async fn open(from: Option<IpAddr>, to: SocketAddr, limit: Duration) -> io::Resu
         socket.bind((from, 0).into())?;
     }
 
-    timeout(limit, socket.connect(to)).await.map_err(|_elapsed| ErrorKind::TimedOut)?
+    let stream = timeout(limit, socket.connect(to)).await.map_err(|_elapsed| ErrorKind::TimedOut)??;
+    if window == Window::Scaled {
+        socket::size_scaled_window(&stream, SMALL_READ_BYTES)?;
+    }
+    Ok(stream)
 }

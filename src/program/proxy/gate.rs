@@ -20,6 +20,7 @@ use super::connector::Connector;
 use super::failure::HoldReason;
 use super::greeting::BACKLOG_FULL;
 use super::group::{Group, Phase};
+use super::read_limit::ReadLimit;
 use super::settings::Port;
 use super::switch::{AppState, AppWork, Command, GateSwitch, Startup};
 use super::upstream::Upstream;
@@ -155,12 +156,13 @@ impl Gate {
     pub(super) async fn connect(&self, port: Port, admission: Rc<Admission>) -> Result<Upstream, GateError> {
         let Ok(slot) = Arc::clone(&self.outgoing).try_acquire_owned() else { return Err(GateError::NoSlot) };
         let app = port.app;
+        let read_limit = ReadLimit::of_app();
 
         let began = clock::now();
         let connected = tokio::select! {
             biased;
             () = self.group.reached(Phase::Overdue) => return Err(GateError::NotLeading),
-            connected = self.connector.connect(port, self.connect_limit.at(began)) => connected,
+            connected = self.connector.connect(port, read_limit.window, self.connect_limit.at(began)) => connected,
         };
 
         match connected {
@@ -169,7 +171,7 @@ impl Gate {
                 self.connect_limit.note_answer(if is_local { Duration::ZERO } else { clock::now().since(began) });
                 self.switch.note_connection(app);
                 self.accepted_in.borrow_mut().insert(app, admission.token);
-                Ok(Upstream::new(stream, app, slot, admission))
+                Ok(Upstream::new(stream, app, slot, read_limit, admission))
             }
             Err(err) if err.kind() == ErrorKind::ConnectionRefused => {
                 self.switch.note_refusal(app);
@@ -227,7 +229,7 @@ impl Gate {
     }
 
     /// Waits for the work of a leadership that is ending. At the drain timeout, CMD gets its stop signal and may finish
-    /// its requests, as under the kubelet. All others are cut then, and every request at the deadline.
+    /// its requests, as under the kubelet. All others are cut then, and every request at its [`cut_time`].
     async fn drain(&self, timer: &BootTimer, token: Token, drain_timeout: Duration) {
         let is_voluntary = |belief: Belief| belief.stepping_down.is_some_and(StepDown::is_voluntary);
         let follows_command =
@@ -239,7 +241,7 @@ impl Gate {
         let overdue_at = clock::now() + drain_timeout;
         tokio::select! {
             () = self.group.emptied() => {}
-            () = self.until(timer, token, |belief| Some(belief.deadline.min(overdue_at))) => {}
+            () = self.until(timer, token, |belief| Some(cut_time(belief).min(overdue_at))) => {}
             () = command_gone() => {}
         }
 
@@ -248,7 +250,7 @@ impl Gate {
             self.switch.is_drained.send_replace(true);
             tokio::select! {
                 () = self.group.emptied() => {}
-                () = self.until(timer, token, |belief| Some(belief.deadline)) => {}
+                () = self.until(timer, token, |belief| Some(cut_time(belief))) => {}
                 () = command_gone() => {}
             }
         }
@@ -290,4 +292,10 @@ impl Gate {
             }
         }
     }
+}
+
+/// Returns the last time at which to reset the connections to the app. The kernel sends what it has queued until then,
+/// so a tenth of the grace is left for the reset to come before the deadline.
+fn cut_time(belief: &Belief) -> Moment {
+    belief.deadline - belief.deadline.since(belief.work_until) / 10
 }

@@ -23,6 +23,7 @@ use super::group::Group;
 use super::log::{Event, Log};
 use super::lost_streams::LostStreams;
 use super::queue::Queue;
+use super::read_limit::ReadLimit;
 use super::settings::{HoldLimits, Port, Protocol, Settings};
 use super::slots::Slots;
 use super::socket::{self, Socket};
@@ -194,7 +195,8 @@ impl Router {
         self.status.note_leader_reached();
         let route = Route::Leader(self.latest_token.subscribe());
         let admission = Admission { token: connection.token, route, member: self.forwarded.join() };
-        let upstream = Upstream::new(connection.stream, connection.address, slot, Rc::new(admission));
+        let upstream =
+            Upstream::new(connection.stream, connection.address, slot, ReadLimit::of_leader(), Rc::new(admission));
         Ok(Upstream { greeted: Some(Rc::new(Greeted { peer, protocol })), ..upstream })
     }
 

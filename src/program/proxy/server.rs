@@ -16,6 +16,7 @@ use super::greeting::{self, Answer, Greeting, Reason, Rejection};
 use super::group::Phase;
 use super::http;
 use super::log::Event;
+use super::read_limit::ReadLimit;
 use super::router::Router;
 use super::settings::{Port, Protocol};
 use super::socket::{self, Socket};
@@ -131,7 +132,7 @@ async fn start(router: &Rc<Router>, purpose: Purpose, address: SocketAddr, strea
 
     // A dual-stack listener reports an IPv4 client by a mapped address.
     let from = SocketAddr::new(from.ip().to_canonical(), from.port());
-    let client = Rc::new(Socket::new(stream, from, slot, None));
+    let client = Rc::new(Socket::new(stream, from, slot, ReadLimit::of_client(), None));
     let member = router.accepted.join();
     let router = Rc::clone(router);
 

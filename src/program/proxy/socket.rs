@@ -22,15 +22,20 @@ use tokio::sync::SetOnce;
 use tracing::debug;
 
 use super::admission::Admission;
+use super::read_limit::{ReadLimit, Window};
 use super::slots::Slot;
+use super::turns::Turn;
 use crate::clock::{self, Moment};
 
 /// The idle time before the first TCP keepalive probe, which detects a peer whose host is gone.
 const KEEPALIVE: Duration = Duration::from_secs(60);
 
-/// The limit of one read, and of the kernel's queue of unsent bytes. Both bound the memory that a slow reader ties up.
-/// It is below 16 KiB, because hyper doubles its buffer after a read has filled it.
-pub(super) const CHUNK_BYTES: usize = 16 * 1024 - 1;
+/// The limit of the kernel's queue of unsent bytes, which bounds the memory that a slow reader ties up.
+const UNSENT_BYTES: u32 = 16 * 1024 - 1;
+
+/// The smallest receive buffer with a scaled window. The handshake has advertised 64 KiB, and with less room the kernel
+/// would drop a burst of small segments, which stalls the response for 200 ms.
+const MIN_SCALED_BYTES: usize = 64 * 1024;
 
 /// The reason why a socket can no longer be written to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -57,6 +62,8 @@ pub(super) struct Socket {
     last_sent: Cell<Option<Moment>>,
     is_half_closed: Cell<bool>,
     is_blocked: Cell<bool>,
+    read_limit: ReadLimit,
+    turn: Turn,
 }
 
 /// Sets the options of a socket. Accepted sockets inherit those of their listener.
@@ -66,15 +73,26 @@ pub(super) fn configure(socket: impl AsFd) -> io::Result<()> {
     // The kernel would otherwise take an urgent byte out of the stream.
     sockopt::set_socket_oobinline(&socket, true)?;
     // This only saves memory, and gVisor may lack it.
-    if let Err(err) = SockRef::from(&socket).set_tcp_notsent_lowat(CHUNK_BYTES as u32) {
+    if let Err(err) = SockRef::from(&socket).set_tcp_notsent_lowat(UNSENT_BYTES) {
         debug!(%err, "cannot limit a socket's unsent bytes");
     }
     sockopt::set_socket_keepalive(&socket, true)?;
     Ok(sockopt::set_tcp_keepidle(&socket, KEEPALIVE)?)
 }
 
+/// Sizes the receive buffer of a connected socket with a [`Window::Scaled`] for reads of this size.
+pub(super) fn size_scaled_window(socket: impl AsFd, read_bytes: usize) -> io::Result<()> {
+    Ok(sockopt::set_socket_recv_buffer_size(socket, read_bytes.max(MIN_SCALED_BYTES))?)
+}
+
 impl Socket {
-    pub(super) fn new(stream: TcpStream, address: SocketAddr, slot: Slot, admission: Option<Rc<Admission>>) -> Self {
+    pub(super) fn new(
+        stream: TcpStream,
+        address: SocketAddr,
+        slot: Slot,
+        read_limit: ReadLimit,
+        admission: Option<Rc<Admission>>,
+    ) -> Self {
         Self {
             stream,
             admission,
@@ -85,7 +103,14 @@ impl Socket {
             last_sent: Cell::new(None),
             is_half_closed: Cell::new(false),
             is_blocked: Cell::new(false),
+            read_limit,
+            turn: Turn::default(),
         }
+    }
+
+    /// Returns the limit of the next read.
+    pub(super) fn read_limit(&self) -> usize {
+        self.read_limit.bytes()
     }
 
     pub(super) fn fault(&self) -> Option<Fault> {
@@ -123,7 +148,7 @@ impl Socket {
         // With this threshold, the socket is writable only while it has no unsent byte.
         let has_unsent = socket.set_tcp_notsent_lowat(1).map(|()| !self.reports(PollFlags::OUT));
         has_unsent
-            .and_then(|has_unsent| socket.set_tcp_notsent_lowat(CHUNK_BYTES as u32).map(|()| has_unsent))
+            .and_then(|has_unsent| socket.set_tcp_notsent_lowat(UNSENT_BYTES).map(|()| has_unsent))
             .unwrap_or_else(|err| {
                 debug!(%err, "cannot find a socket's unsent bytes");
                 false
@@ -195,7 +220,7 @@ impl Socket {
     /// Like [`Socket::poll_read`], but saves the next read if it would block. That holds only for a protocol without
     /// urgent data, because a read also stops before an urgent byte.
     pub(super) fn poll_read_http(&self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<Result<(), Fault>> {
-        ready!(self.poll_read(cx, buffer))?;
+        ready!(self.poll_read(cx, || self.stream.try_read_buf(buffer)))?;
         if buffer.remaining() > 0 {
             // A short read has emptied the kernel's queue, which tokio learns from this error.
             let _always_would_block =
@@ -204,11 +229,12 @@ impl Socket {
         Poll::Ready(Ok(()))
     }
 
-    /// Reads into `buffer`. If that stays empty, the peer has closed its side in an orderly way.
-    fn poll_read(&self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<Result<(), Fault>> {
+    /// Calls `read` once there is input. If that reads nothing, the peer has closed its side in an orderly way.
+    fn poll_read(&self, cx: &mut Context<'_>, mut read: impl FnMut() -> io::Result<usize>) -> Poll<Result<(), Fault>> {
         let count = loop {
             ready!(self.poll_readable(cx))?;
-            match self.stream.try_read_buf(buffer) {
+            ready!(self.turn.poll_may_read(cx));
+            match read() {
                 Ok(count) => break count,
                 Err(err) if err.kind() == ErrorKind::WouldBlock => {}
                 Err(err) => return Poll::Ready(Err(self.record_error(&err))),
@@ -220,8 +246,21 @@ impl Socket {
         {
             return Poll::Ready(Err(fault));
         }
-        self.last_received.set(Some(clock::now()));
+        self.note_read(count);
         Poll::Ready(Ok(()))
+    }
+
+    fn note_read(&self, count: usize) {
+        let now = clock::now();
+        let pause = self.last_received.replace(Some(now)).map_or(Duration::ZERO, |last| now.since(last));
+        self.turn.note_read(count);
+
+        if self.read_limit.grow(count, pause)
+            && self.read_limit.window == Window::Scaled
+            && let Err(err) = size_scaled_window(&self.stream, self.read_limit())
+        {
+            debug!(%err, "cannot enlarge a socket's receive buffer");
+        }
     }
 
     /// Reads at most `limit()` bytes, and waits forever if that is 0. An empty result is the end of the input.
@@ -229,14 +268,17 @@ impl Socket {
         poll_fn(|cx| {
             // An idle connection needs no buffer.
             ready!(self.poll_readable(cx))?;
-            let limit = limit().min(CHUNK_BYTES);
+            let limit = limit().min(self.read_limit());
             if limit == 0 {
                 return Poll::Pending;
             }
-            let mut space = [std::mem::MaybeUninit::uninit(); CHUNK_BYTES];
-            let mut buffer = ReadBuf::uninit(&mut space[..limit]);
-            ready!(self.poll_read(cx, &mut buffer))?;
-            Poll::Ready(Ok(buffer.filled().to_vec()))
+
+            let mut bytes = Vec::new();
+            ready!(self.poll_read(cx, || {
+                bytes.reserve_exact(limit);
+                self.stream.try_read_buf(&mut bytes)
+            }))?;
+            Poll::Ready(Ok(bytes))
         })
         .await
     }

@@ -8,6 +8,7 @@ use tokio::net::TcpStream;
 use super::admission::{Admission, Route, WORK_LIMIT};
 use super::greeting::Peer;
 use super::group::Phase;
+use super::read_limit::ReadLimit;
 use super::settings::Protocol;
 use super::slots::Slot;
 use super::socket::Socket;
@@ -54,8 +55,14 @@ pub(super) struct Upstream {
 }
 
 impl Upstream {
-    pub(super) fn new(stream: TcpStream, address: SocketAddr, slot: Slot, admission: Rc<Admission>) -> Self {
-        let socket = Socket::new(stream, address, slot, Some(Rc::clone(&admission)));
+    pub(super) fn new(
+        stream: TcpStream,
+        address: SocketAddr,
+        slot: Slot,
+        read_limit: ReadLimit,
+        admission: Rc<Admission>,
+    ) -> Self {
+        let socket = Socket::new(stream, address, slot, read_limit, Some(Rc::clone(&admission)));
         Self { socket: Rc::new(socket), admission, greeted: None }
     }
 

@@ -8,7 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker, ready};
 
 use hyper_util::rt::TokioIo;
@@ -16,7 +16,8 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf, Take};
 use tokio::sync::Notify;
 
 use crate::clock::Moment;
-use crate::program::proxy::socket::{CHUNK_BYTES, Socket};
+use crate::program::proxy::read_limit::SMALL_READ_BYTES;
+use crate::program::proxy::socket::Socket;
 
 /// The state of hyper's use of a socket.
 #[derive(Debug)]
@@ -25,6 +26,8 @@ pub(super) struct Wire {
     /// True while hyper has output that the kernel did not take.
     is_blocked: Cell<bool>,
     waiting_for_flush: RefCell<Vec<Waker>>,
+    /// The wire that this one's input goes to. Nothing is read while that is blocked.
+    reads_for: RefCell<Weak<Self>>,
     /// True once a read has met a FIN or a reset.
     has_input_ended: Cell<bool>,
     /// The time of the first byte since [`Wire::expect_message`].
@@ -41,6 +44,7 @@ impl Wire {
             socket,
             is_blocked: Cell::new(false),
             waiting_for_flush: RefCell::default(),
+            reads_for: RefCell::default(),
             has_input_ended: Cell::new(false),
             message_began: Cell::new(None),
             written_bytes: Cell::new(0),
@@ -52,6 +56,11 @@ impl Wire {
     /// Returns the handle to give to hyper.
     pub(super) fn io(self: &Rc<Self>) -> TokioIo<Io> {
         TokioIo::new(Io(Reader(Rc::clone(self)).take(0)))
+    }
+
+    /// Makes the reads wait for `receiver`, because hyper would keep one more chunk in memory for each slow one.
+    pub(super) fn read_for(&self, receiver: &Rc<Self>) {
+        self.reads_for.replace(Rc::downgrade(receiver));
     }
 
     pub(super) fn is_blocked(&self) -> bool {
@@ -75,7 +84,7 @@ impl Wire {
     /// Returns true if hyper or the kernel still has a part of the last message. A small one fits into any receive
     /// buffer, which saves it the system calls.
     pub(super) fn has_unsent_bytes(&self) -> bool {
-        self.is_blocked.get() || self.written_bytes.get() > CHUNK_BYTES && self.socket.has_unsent_bytes()
+        self.is_blocked.get() || self.written_bytes.get() > SMALL_READ_BYTES && self.socket.has_unsent_bytes()
     }
 
     pub(super) fn message_began(&self) -> Option<Moment> {
@@ -112,6 +121,10 @@ struct Reader(Rc<Wire>);
 impl AsyncRead for Reader {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let wire = &self.0;
+        if let Some(receiver) = wire.reads_for.borrow().upgrade() {
+            ready!(receiver.poll_flushed(cx));
+        }
+
         let read = ready!(wire.socket.poll_read_http(cx, buffer));
         // `Take` passes an empty buffer.
         if buffer.filled().is_empty() {
@@ -135,7 +148,8 @@ impl Io {
 
 impl AsyncRead for Io {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.0.set_limit(CHUNK_BYTES as u64);
+        let limit = self.wire().socket.read_limit();
+        self.0.set_limit(limit as u64);
         Pin::new(&mut self.0).poll_read(cx, buffer)
     }
 }

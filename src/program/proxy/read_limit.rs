@@ -1,0 +1,133 @@
+//! The size of a socket's reads.
+//!
+//! Large reads halve the CPU time for a large body, but a receiver that stalls ties up several times their size. Every
+//! socket therefore starts small, and grows out of a fixed budget while its bytes flow quickly.
+
+use std::cell::{Cell, RefCell};
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+/// The size of the first reads, and of one share of a budget.
+const UNIT_BYTES: usize = 16 * 1024;
+/// The largest read has this many units.
+const MAX_UNITS: usize = 16;
+/// A limit grows only if a full read follows the previous one this closely, which leaves out slow receivers.
+const QUICK: Duration = Duration::from_millis(5);
+
+/// The limit of a socket's first reads. All limits are below a power of two, because hyper doubles its buffer after a
+/// read has filled it.
+pub(super) const SMALL_READ_BYTES: usize = UNIT_BYTES - 1;
+pub(super) const LARGEST_READ_BYTES: usize = MAX_UNITS * UNIT_BYTES - 1;
+
+/// A socket keeps its units until it is closed, because neither hyper's buffer nor a TCP window shrinks. With separate
+/// budgets, clients that idle after an upload cannot slow down the downloads.
+static UPLOADS: Semaphore = Semaphore::const_new(0);
+static DOWNLOADS: Semaphore = Semaphore::const_new(0);
+/// The connections to the app that may have a [`Window::Scaled`].
+static SCALED_WINDOWS: Semaphore = Semaphore::const_new(0);
+
+/// Fills the budgets, once for the process. A lower connection limit gets less, because it comes with less memory.
+pub(super) fn fill_budgets(max_connections: usize) {
+    let units = (max_connections / 20).min(500);
+    DOWNLOADS.add_permits(units);
+    UPLOADS.add_permits(units / 2);
+    SCALED_WINDOWS.add_permits(units / 4);
+}
+
+/// The kind of a socket's receive buffer. For a connection to the app, which is local, the kernel would enlarge it to
+/// megabytes, which a slow reader then ties up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Window {
+    /// The kernel tunes it.
+    Automatic,
+    /// It is set before the handshake, which turns off window scaling, so it cannot grow.
+    Small,
+    /// It is set after the handshake, and grows with the reads.
+    Scaled,
+}
+
+/// The limit of one socket's reads.
+#[derive(Debug)]
+pub(super) struct ReadLimit {
+    pub(super) window: Window,
+    _scaled_window: Option<SemaphorePermit<'static>>,
+    budget: &'static Semaphore,
+    units: Cell<usize>,
+    /// All units but the first.
+    share: RefCell<Option<SemaphorePermit<'static>>>,
+}
+
+impl ReadLimit {
+    pub(super) const fn of_client() -> Self {
+        Self::within(&UPLOADS)
+    }
+
+    pub(super) const fn of_leader() -> Self {
+        Self::within(&DOWNLOADS)
+    }
+
+    pub(super) fn of_app() -> Self {
+        let permit = SCALED_WINDOWS.try_acquire().ok();
+        let window = if permit.is_some() { Window::Scaled } else { Window::Small };
+        Self { window, _scaled_window: permit, ..Self::within(&DOWNLOADS) }
+    }
+
+    const fn within(budget: &'static Semaphore) -> Self {
+        Self { window: Window::Automatic, _scaled_window: None, budget, units: Cell::new(1), share: RefCell::new(None) }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.units.get() * UNIT_BYTES - 1
+    }
+
+    /// Doubles the limit if a read of `count` bytes has reached it, `pause` after the previous read. Returns true if it
+    /// has grown.
+    pub(super) fn grow(&self, count: usize, pause: Duration) -> bool {
+        let units = self.units.get();
+        if count < self.bytes() || pause > QUICK || units == MAX_UNITS {
+            return false;
+        }
+
+        let Ok(mut more) = self.budget.try_acquire_many(units as u32) else { return false };
+        if let Some(share) = self.share.take() {
+            more.merge(share);
+        }
+        self.share.replace(Some(more));
+        self.units.set(2 * units);
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn grow_fully(limit: &ReadLimit) -> usize {
+        while limit.grow(limit.bytes(), Duration::ZERO) {}
+        limit.bytes()
+    }
+
+    #[test]
+    fn a_limit_grows_only_after_a_quick_and_full_read() {
+        static BUDGET: Semaphore = Semaphore::const_new(100);
+        let limit = ReadLimit::within(&BUDGET);
+        assert!(!limit.grow(SMALL_READ_BYTES - 1, Duration::ZERO));
+        assert!(!limit.grow(SMALL_READ_BYTES, 2 * QUICK));
+        assert_eq!(limit.bytes(), SMALL_READ_BYTES);
+        assert_eq!(grow_fully(&limit), LARGEST_READ_BYTES);
+    }
+
+    #[test]
+    fn limits_share_a_budget_until_they_are_dropped() {
+        static BUDGET: Semaphore = Semaphore::const_new(MAX_UNITS);
+        let [first, second, third] = [(); 3].map(|()| ReadLimit::within(&BUDGET));
+        assert_eq!(
+            [&first, &second, &third].map(grow_fully),
+            [LARGEST_READ_BYTES, 2 * UNIT_BYTES - 1, SMALL_READ_BYTES]
+        );
+
+        drop(first);
+        assert_eq!(grow_fully(&third), LARGEST_READ_BYTES);
+    }
+}

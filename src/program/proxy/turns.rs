@@ -1,0 +1,95 @@
+//! Lets large transfers take turns, so that a small request waits for one of them at a time, and not for all.
+//!
+//! The runtime looks for new input only when its ready tasks have run, and a transfer at full speed is always ready.
+
+use std::cell::{Cell, RefCell};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::{spawn_local, yield_now};
+
+use super::read_limit::LARGEST_READ_BYTES;
+
+thread_local! {
+    /// The sockets that wait for a turn, each of them at most once.
+    static QUEUE: mpsc::UnboundedSender<oneshot::Sender<()>> = {
+        let (queue, waiting) = mpsc::unbounded_channel();
+        spawn_local(give_turns(waiting));
+        queue
+    };
+}
+
+/// Gives out one turn each time that the runtime has looked for input. Nobody holds a turn, so nobody can block others.
+async fn give_turns(mut waiting: mpsc::UnboundedReceiver<oneshot::Sender<()>>) {
+    while let Some(socket) = waiting.recv().await {
+        if socket.send(()).is_ok() {
+            yield_now().await;
+        }
+    }
+}
+
+/// One socket's use of its turn.
+#[derive(Debug, Default)]
+pub(super) struct Turn {
+    read_bytes: Cell<usize>,
+    next: RefCell<Option<oneshot::Receiver<()>>>,
+}
+
+impl Turn {
+    pub(super) fn note_read(&self, count: usize) {
+        self.read_bytes.update(|bytes| bytes + count);
+    }
+
+    /// Waits for the next turn, if the socket has used up this one.
+    pub(super) fn poll_may_read(&self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.read_bytes.get() < LARGEST_READ_BYTES {
+            return Poll::Ready(());
+        }
+
+        // The task that gives the turns ends only with the thread, and a socket may read then too.
+        let mut next = self.next.borrow_mut();
+        let _given_or_ended = ready!(Pin::new(next.get_or_insert_with(join_queue)).poll(cx));
+
+        *next = None;
+        self.read_bytes.set(0);
+        Poll::Ready(())
+    }
+}
+
+fn join_queue() -> oneshot::Receiver<()> {
+    let (give, given) = oneshot::channel();
+    // A failure drops the sender, which ends the wait.
+    let _ = QUEUE.with(|queue| queue.send(give));
+    given
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+    use std::rc::Rc;
+
+    use tokio::task::LocalSet;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn transfers_that_are_always_ready_alternate() {
+        let order = Rc::new(RefCell::new(String::new()));
+        let transfer = async |name: char, order: Rc<RefCell<String>>| {
+            let turn = Turn::default();
+            for _ in 0..6 {
+                poll_fn(|cx| turn.poll_may_read(cx)).await;
+                turn.note_read(LARGEST_READ_BYTES.div_ceil(2));
+                order.borrow_mut().push(name);
+            }
+        };
+
+        let tasks = LocalSet::new();
+        let transfers = ['a', 'b'].map(|name| tasks.spawn_local(transfer(name, Rc::clone(&order))));
+        for transfer in transfers {
+            tasks.run_until(transfer).await.unwrap();
+        }
+        assert_eq!(*order.borrow(), "aabbaabbaabb");
+    }
+}
