@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::promise::{MAX_WITHDRAWABLE, PromiseId};
+use crate::reply::Token;
 
 /// Returns a leader that was paused during an extend, until its work had to stop.
 fn paused_leader() -> Harness {
