@@ -134,7 +134,7 @@ fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_pr
     pod.token();
     ask(&pod.address(), &request("GET /", ""));
     let slowest = undisturbed(&pod.replica, || {
-        // Only an optimised binary has room for all 2,500 slow readers of the manual.
+        // Only an optimised binary has room for 2,500 slow readers.
         let slow_readers = scale().pick(1_000, 2_500);
         let crowds = [
             measured_crowd(&pod, "idle connection", 9_000 - slow_readers, "/status/200", 4),
