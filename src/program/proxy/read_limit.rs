@@ -3,7 +3,7 @@
 //! Large reads halve the CPU time for a large body, but a receiver that stalls ties up several times their size. Every
 //! socket therefore starts small, and grows out of a fixed budget while its bytes flow quickly.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -53,7 +53,6 @@ pub(super) struct ReadLimit {
     pub(super) window: Window,
     _scaled_window: Option<SemaphorePermit<'static>>,
     budget: &'static Semaphore,
-    units: Cell<usize>,
     /// All units but the first.
     share: RefCell<Option<SemaphorePermit<'static>>>,
 }
@@ -74,17 +73,21 @@ impl ReadLimit {
     }
 
     const fn within(budget: &'static Semaphore) -> Self {
-        Self { window: Window::Automatic, _scaled_window: None, budget, units: Cell::new(1), share: RefCell::new(None) }
+        Self { window: Window::Automatic, _scaled_window: None, budget, share: RefCell::new(None) }
+    }
+
+    fn units(&self) -> usize {
+        1 + self.share.borrow().as_ref().map_or(0, SemaphorePermit::num_permits)
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.units.get() * UNIT_BYTES - 1
+        self.units() * UNIT_BYTES - 1
     }
 
     /// Doubles the limit if a read of `count` bytes has reached it, `pause` after the previous read. Returns true if it
     /// has grown.
     pub(super) fn grow(&self, count: usize, pause: Duration) -> bool {
-        let units = self.units.get();
+        let units = self.units();
         if count < self.bytes() || pause > QUICK || units == MAX_UNITS {
             return false;
         }
@@ -94,7 +97,6 @@ impl ReadLimit {
             more.merge(share);
         }
         self.share.replace(Some(more));
-        self.units.set(2 * units);
         true
     }
 }
