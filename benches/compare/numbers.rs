@@ -1,6 +1,6 @@
 //! Samples and their formatting.
 
-use test_support::percentile;
+use test_support::{percentile, setting};
 
 /// With fewer samples, p99 would be merely the largest one.
 const MIN_SAMPLES_FOR_P99: usize = 100;
@@ -51,6 +51,11 @@ impl Taken {
             _ => "–".to_owned(),
         }
     }
+}
+
+/// Returns the number of runs that `RUNS` asks for, or else the default.
+pub fn number_of_runs(default: usize) -> usize {
+    setting("RUNS").map_or(default, |runs| runs.parse().expect("RUNS is a number"))
 }
 
 /// Returns the cells of a comparison: each side's durations, their ratio, and the sample counts.

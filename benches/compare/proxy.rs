@@ -1,10 +1,10 @@
 //! A comparison of the release binary's proxy with HAProxy. Both take turns in front of the same app.
 
-use crate::numbers::{short, table};
+use crate::numbers::{number_of_runs, short, table};
 use crate::page::Text;
 use crate::proxies::{BODY, Haproxy, Path, Program, Protocol, Proxies, Role, Route, version};
 use crate::wrk::{Reuse, Traffic, pin, two_cpus};
-use test_support::{Port, Released, percentile, scale, setting};
+use test_support::{Port, Released, percentile, scale};
 
 const CONNECTIONS: u32 = 32;
 /// The duration of one run.
@@ -76,7 +76,7 @@ pub fn measure() -> Text {
     let mut pairs = PATHS.map(|path| [Program::Redleader, Program::Haproxy].map(|program| contender(program, path)));
     let mut last_release = contender(Program::LastRelease, PATHS[STANDBY]);
 
-    let runs = setting("RUNS").map_or(scale().pick(5, 25), |runs| runs.parse().expect("RUNS is a number"));
+    let runs = number_of_runs(scale().pick(5, 25));
     for turn in 0..runs {
         direct.take_turn(cpus, 0.0);
         for pair in &mut pairs {

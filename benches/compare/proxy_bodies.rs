@@ -2,11 +2,11 @@
 
 use std::thread;
 
-use crate::numbers::{short, table};
+use crate::numbers::{number_of_runs, short, table};
 use crate::page::Text;
 use crate::proxies::{BODY, Path, Program, Protocol, Proxies, Role, Route, version};
 use crate::wrk::{Reuse, Traffic, pin, two_cpus};
-use test_support::{Nginx, Port, Released, percentile, scale, setting};
+use test_support::{Nginx, Port, Released, percentile, scale};
 
 const KIB: usize = 1024;
 const MIB: usize = 1024 * KIB;
@@ -128,7 +128,7 @@ pub fn measure() -> Text {
     let [app_cpu, proxy_cpu] = two_cpus();
     let ports = [(); 2].map(|()| Port::claim());
     let _app = start_app(ports.each_ref(), app_cpu);
-    let runs = setting("RUNS").map_or(scale().pick(5, 15), |runs| runs.parse().expect("RUNS is a number"));
+    let runs = number_of_runs(scale().pick(5, 15));
     let bench = Bench { proxies: Proxies::start(ports.each_ref(), proxy_cpu), app_cpu, proxy_cpu, runs };
 
     let mut cpu = Vec::new();

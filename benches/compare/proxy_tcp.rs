@@ -5,7 +5,7 @@
 
 use std::process::Command;
 
-use crate::numbers::{short, table};
+use crate::numbers::{number_of_runs, short, table};
 use crate::page::Text;
 use crate::process::busy_ms;
 use crate::proxies::Haproxy;
@@ -70,7 +70,7 @@ pub fn measure() -> Text {
     pin(app.process.pid(), app_cpu);
     builds.iter().for_each(|build| pin(build.replica.pid(), proxy_cpu));
 
-    let pairs = setting("RUNS").map_or(scale().pick(200, 1000), |runs| runs.parse().expect("RUNS is a number"));
+    let pairs = number_of_runs(scale().pick(200, 1000));
     let comparisons = TRAFFIC.map(|traffic| compare(&builds, &traffic, pairs, app_cpu));
     let lowest = comparisons.iter().map(|comparison| comparison.ratio).fold(f64::INFINITY, f64::min);
     let last = Released::newest().version;

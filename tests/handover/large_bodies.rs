@@ -12,6 +12,7 @@ use test_support::{SOON, Servers, assert_safe, boot_ms, eventually, let_time_pas
 
 use crate::callers::open_socket;
 use crate::pod::{Pod, Template};
+use crate::resets::listen;
 
 /// Several times the largest read of the proxy.
 const BURST_BYTES: usize = 512 * 1024;
@@ -105,8 +106,7 @@ fn step_down_during_transfers(protocol: &'static str, depose: fn(&Servers, &[Pod
     let template =
         Template { protocol: Some(protocol), args: &["--stop-timeout", "3s"], grace: 2000, ..Template::LONG_TTL };
     let (nodes, pods) = template.pair_of(Template::start_without_app);
-    let listener = TcpListener::bind(pods[0].app_address()).unwrap();
-    listener.set_nonblocking(true).unwrap();
+    let listener = listen(&pods[0]);
 
     let mut transfers = Vec::new();
     for through in &pods {

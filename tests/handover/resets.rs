@@ -79,7 +79,8 @@ fn the_client_sees_a_reset_when_a_handover_cuts_a_download() {
     });
 }
 
-fn listen(leader: &Pod) -> TcpListener {
+/// Listens in place of the leader's app.
+pub fn listen(leader: &Pod) -> TcpListener {
     let listener = TcpListener::bind(leader.app_address()).unwrap();
     listener.set_nonblocking(true).unwrap();
     listener

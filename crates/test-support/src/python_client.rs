@@ -8,8 +8,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use rustix::process::Signal;
+
 use crate::markdown::code_block;
-use crate::{TempDir, assert_safe, cache, repository};
+use crate::witness::{children, signal};
+use crate::{Process, TempDir, assert_safe, cache, repository};
 
 /// The period of the recipes' schedules.
 pub const PERIOD: Duration = Duration::from_secs(5);
@@ -46,6 +49,18 @@ pub fn installed() -> PathBuf {
         run_pip(&directory, "rm -rf new && pip install --target new ./*.whl && mv new installed");
     }
     directory.join("installed")
+}
+
+/// Kills the workers of a server, which would outlive it. The server is frozen first, or it would replace them.
+pub fn kill_workers(server: &Process) {
+    if server.ended().is_some() {
+        return;
+    }
+
+    server.freeze();
+    for (pid, _) in children(server.pid()) {
+        signal(pid, Signal::KILL);
+    }
 }
 
 /// Returns the regular files of a directory, sorted by name.

@@ -3,11 +3,8 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use rustix::process::Signal;
-
 use test_support::executions::{self, Execution};
-use test_support::python_client::python;
-use test_support::witness::{children, signal};
+use test_support::python_client::{kill_workers, python};
 use test_support::{LONG, Process, repository};
 
 /// The directory of the programs.
@@ -71,15 +68,7 @@ impl App {
 
 impl Drop for App {
     fn drop(&mut self) {
-        if self.process.ended().is_some() {
-            return;
-        }
-
-        // The workers of a server would outlive it, and a running server would replace them.
-        self.process.freeze();
-        for (pid, _) in children(self.process.pid()) {
-            signal(pid, Signal::KILL);
-        }
+        kill_workers(&self.process);
     }
 }
 

@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rustix::process::Signal;
-
 use test_support::fixed_rate::FixedRate;
-use test_support::python_client::{MEMORY_RECIPE, Tick, Ticks, python, site_with_recipe};
-use test_support::witness::{children, signal};
+use test_support::python_client::{MEMORY_RECIPE, Tick, Ticks, kill_workers, python, site_with_recipe};
+use test_support::witness::children;
 use test_support::{
     HttpClient, LONG, Port, Postgres, Process, Released, Replica, ReplicaOptions, Servers, TempDir, eventually, run,
     scale, wait_until,
@@ -271,14 +269,6 @@ impl Pod {
 
 impl Drop for Pod {
     fn drop(&mut self) {
-        if self.server.ended().is_some() {
-            return;
-        }
-
-        // The workers would outlive a killed server, and a running one would replace them.
-        self.server.freeze();
-        for pid in self.workers() {
-            signal(pid, Signal::KILL);
-        }
+        kill_workers(&self.server);
     }
 }
