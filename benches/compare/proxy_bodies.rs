@@ -58,7 +58,7 @@ impl Bench {
     }
 
     /// Returns the median latency of small requests on one connection, while eight others download large files.
-    fn latency_beside_downloads_us(&self, route: &Route) -> f64 {
+    fn latency_alongside_downloads_us(&self, route: &Route) -> f64 {
         thread::scope(|scope| {
             scope.spawn(|| Traffic { seconds: 3, ..LARGE }.send(&route.address, self.app_cpu));
 
@@ -140,7 +140,7 @@ pub fn measure() -> Text {
     }
     let latency = ON_LEADER.map(|path| Comparison {
         name: path.to_string(),
-        medians: bench.medians(ALL, path, |route| bench.latency_beside_downloads_us(route)),
+        medians: bench.medians(ALL, path, |route| bench.latency_alongside_downloads_us(route)),
     });
     let other_paths = bench.other_paths();
     bench.proxies.assert_same_leaders();
@@ -172,7 +172,7 @@ The table shows the user and system time of the proxy in µs per request, on kep
 The table shows the ratio to HAProxy's CPU time.
 
 {other_paths}
-### Latency beside downloads
+### Latency alongside downloads
 
 The table shows the p50 latency in µs of requests for 1 KiB on one connection, while {large} others download 4 MiB.
 It includes the wait for nginx, which serves the downloads too.

@@ -26,6 +26,7 @@ mod log;
 mod lost_streams;
 mod queue;
 mod read_limit;
+mod round_robin;
 mod router;
 mod server;
 mod settings;
@@ -34,7 +35,6 @@ mod socket;
 mod status;
 mod stream;
 mod switch;
-mod turns;
 mod upstream;
 
 use std::io;

@@ -23,8 +23,8 @@ use tracing::debug;
 
 use super::admission::Admission;
 use super::read_limit::{ReadLimit, Window};
+use super::round_robin::Quantum;
 use super::slots::Slot;
-use super::turns::Turn;
 use crate::clock::{self, Moment};
 
 /// The idle time before the first TCP keepalive probe, which detects a peer whose host is gone.
@@ -63,7 +63,7 @@ pub(super) struct Socket {
     is_half_closed: Cell<bool>,
     is_blocked: Cell<bool>,
     read_limit: ReadLimit,
-    turn: Turn,
+    quantum: Quantum,
 }
 
 /// Sets the options of a socket. Accepted sockets inherit those of their listener.
@@ -104,7 +104,7 @@ impl Socket {
             is_half_closed: Cell::new(false),
             is_blocked: Cell::new(false),
             read_limit,
-            turn: Turn::default(),
+            quantum: Quantum::default(),
         }
     }
 
@@ -233,7 +233,7 @@ impl Socket {
     fn poll_read(&self, cx: &mut Context<'_>, mut read: impl FnMut() -> io::Result<usize>) -> Poll<Result<(), Fault>> {
         let count = loop {
             ready!(self.poll_readable(cx))?;
-            ready!(self.turn.poll_may_read(cx));
+            ready!(self.quantum.poll_may_read(cx));
             match read() {
                 Ok(count) => break count,
                 Err(err) if err.kind() == ErrorKind::WouldBlock => {}
@@ -253,7 +253,7 @@ impl Socket {
     fn note_read(&self, count: usize) {
         let now = clock::now();
         let pause = self.last_received.replace(Some(now)).map_or(Duration::ZERO, |last| now.since(last));
-        self.turn.note_read(count);
+        self.quantum.note_read(count);
 
         if self.read_limit.grow(count, pause)
             && self.read_limit.window == Window::Scaled

@@ -10,7 +10,7 @@ use test_support::{LONG, Replica, Servers, eventually};
 
 use super::validity::{WAITING, options, report, with_standby};
 
-const NOT_WATCHED: &str = "work is not watched";
+const NOT_MONITORED: &str = "work is not monitored";
 
 fn name(replica: &Replica, work: &str) -> Json {
     report(replica, &format!("/leader?for=0s&work={work}&stallsAfter=90s"))
@@ -72,7 +72,7 @@ fn only_the_leader_exports_named_work_until_the_app_ends_it() {
 
 #[test]
 #[ignore = "needs redis-server"]
-fn the_33rd_name_is_not_watched_but_its_work_runs() {
+fn the_33rd_name_is_not_monitored_but_its_work_runs() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "leader").start();
     leader.wait_elected(1, LONG);
@@ -91,7 +91,7 @@ fn the_33rd_name_is_not_watched_but_its_work_runs() {
     leader.connect().unwrap().request("POST", "/leader/done?work=job-2", "").unwrap();
     assert_eq!(name(&leader, "job-33")["workError"], Json::Null);
     assert_leads_without_promise(&leader);
-    assert_eq!(leader.logged(NOT_WATCHED).len(), 1);
+    assert_eq!(leader.logged(NOT_MONITORED).len(), 1);
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn another_address_can_neither_name_work_nor_end_it() {
     assert_eq!(gauge(&leader, "stalls_after_seconds", "relay"), Some(90.0));
 
     assert_leads_without_promise(&leader);
-    assert_eq!(leader.logged(NOT_WATCHED).len(), 1);
+    assert_eq!(leader.logged(NOT_MONITORED).len(), 1);
 }
 
 #[test]

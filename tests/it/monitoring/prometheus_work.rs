@@ -39,13 +39,13 @@ struct Site<'a> {
 }
 
 impl Site<'_> {
-    /// Starts a pod whose task has this name and one of the behaviours in `watched_job.py`.
+    /// Starts a pod whose task has this name and one of the behaviours in `monitored_job.py`.
     fn start(&self, index: usize, work: &str, behaviour: &str) -> Pod {
         let options = ReplicaOptions::new(self.lock, &format!("app-{index}"), &self.nodes);
         let sidecar = options.args(["--node-timeout", "1s"]).port(&self.ports[index]).start();
 
         let mut command = python();
-        command.args(["tests/programs/python-client/watched_job.py", work, behaviour, &LIMIT.to_string()]);
+        command.args(["tests/programs/python-client/monitored_job.py", work, behaviour, &LIMIT.to_string()]);
         command.env("REDLEADER_URL", format!("http://{}", sidecar.address()));
         Pod { sidecar, app: Process::start(self.lock, command) }
     }
@@ -170,7 +170,7 @@ fn the_quorum_is_lost(site: &Site<'_>) {
     site.assert_silent();
 }
 
-fn the_app_stops_in_order(site: &Site<'_>) {
+fn the_app_stops_gracefully(site: &Site<'_>) {
     let pod = site.start_leader("works");
 
     stop(&pod.app);
@@ -227,7 +227,7 @@ fn the_alert_fires_for_stalled_work_and_is_silent_otherwise() {
         ("freeze", a_process_is_frozen),
         ("handover", the_leader_hands_over),
         ("lost-quorum", the_quorum_is_lost),
-        ("orderly-stop", the_app_stops_in_order),
+        ("orderly-stop", the_app_stops_gracefully),
         ("rename", a_rollout_renames_the_job),
     ];
     let servers = Servers::start(3);

@@ -1,4 +1,4 @@
-"""An app with one named task, until SIGTERM: watched_job.py NAME works|hangs|raises STALLS_AFTER."""
+"""An app with one named task, until SIGTERM: monitored_job.py NAME works|hangs|raises STALLS_AFTER."""
 
 import asyncio
 import signal

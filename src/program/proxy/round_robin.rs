@@ -1,6 +1,6 @@
-//! Lets large transfers take turns, so that a small request waits for one of them at a time, and not for all.
+//! Schedules large transfers round-robin, so that a small request waits for one of them at a time, and not for all.
 //!
-//! The runtime looks for new input only when its ready tasks have run, and a transfer at full speed is always ready.
+//! The runtime polls for new input only when its ready tasks have run, and a transfer at full speed is always ready.
 
 use std::cell::{Cell, RefCell};
 use std::pin::Pin;
@@ -12,16 +12,16 @@ use tokio::task::{spawn_local, yield_now};
 use super::read_limit::LARGEST_READ_BYTES;
 
 thread_local! {
-    /// The sockets that wait for a turn, each of them at most once.
+    /// The sockets that wait for their next quantum, each of them at most once.
     static QUEUE: mpsc::UnboundedSender<oneshot::Sender<()>> = {
         let (queue, waiting) = mpsc::unbounded_channel();
-        spawn_local(give_turns(waiting));
+        spawn_local(grant_quanta(waiting));
         queue
     };
 }
 
-/// Gives out one turn each time that the runtime has looked for input. Nobody holds a turn, so nobody can block others.
-async fn give_turns(mut waiting: mpsc::UnboundedReceiver<oneshot::Sender<()>>) {
+/// Grants one quantum each time that the runtime has polled for input. A quantum is no lock, so it blocks nobody.
+async fn grant_quanta(mut waiting: mpsc::UnboundedReceiver<oneshot::Sender<()>>) {
     while let Some(socket) = waiting.recv().await {
         if socket.send(()).is_ok() {
             yield_now().await;
@@ -29,27 +29,27 @@ async fn give_turns(mut waiting: mpsc::UnboundedReceiver<oneshot::Sender<()>>) {
     }
 }
 
-/// One socket's use of its turn.
+/// One socket's use of its quantum, which is the number of bytes that it may read before the others run.
 #[derive(Debug, Default)]
-pub(super) struct Turn {
+pub(super) struct Quantum {
     read_bytes: Cell<usize>,
     next: RefCell<Option<oneshot::Receiver<()>>>,
 }
 
-impl Turn {
+impl Quantum {
     pub(super) fn note_read(&self, count: usize) {
         self.read_bytes.update(|bytes| bytes + count);
     }
 
-    /// Waits for the next turn, if the socket has used up this one.
+    /// Waits for the next quantum, if the socket has used up this one.
     pub(super) fn poll_may_read(&self, cx: &mut Context<'_>) -> Poll<()> {
         if self.read_bytes.get() < LARGEST_READ_BYTES {
             return Poll::Ready(());
         }
 
-        // The task that gives the turns ends only with the thread, and a socket may read then too.
+        // The task that grants the quanta ends only with the thread, and a socket may read then too.
         let mut next = self.next.borrow_mut();
-        let _given_or_ended = ready!(Pin::new(next.get_or_insert_with(join_queue)).poll(cx));
+        let _granted_or_ended = ready!(Pin::new(next.get_or_insert_with(join_queue)).poll(cx));
 
         *next = None;
         self.read_bytes.set(0);
@@ -58,10 +58,10 @@ impl Turn {
 }
 
 fn join_queue() -> oneshot::Receiver<()> {
-    let (give, given) = oneshot::channel();
+    let (grant, granted) = oneshot::channel();
     // A failure drops the sender, which ends the wait.
-    let _ = QUEUE.with(|queue| queue.send(give));
-    given
+    let _ = QUEUE.with(|queue| queue.send(grant));
+    granted
 }
 
 #[cfg(test)]
@@ -77,10 +77,10 @@ mod tests {
     async fn transfers_that_are_always_ready_alternate() {
         let order = Rc::new(RefCell::new(String::new()));
         let transfer = async |name: char, order: Rc<RefCell<String>>| {
-            let turn = Turn::default();
+            let quantum = Quantum::default();
             for _ in 0..6 {
-                poll_fn(|cx| turn.poll_may_read(cx)).await;
-                turn.note_read(LARGEST_READ_BYTES.div_ceil(2));
+                poll_fn(|cx| quantum.poll_may_read(cx)).await;
+                quantum.note_read(LARGEST_READ_BYTES.div_ceil(2));
                 order.borrow_mut().push(name);
             }
         };
