@@ -1,6 +1,6 @@
 //! A response through the proxy equals the app's direct response, on the leader and through a standby.
 
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 
 use test_support::connection::{Connection, Message, ask, is_timeout, request};
 
@@ -187,6 +187,39 @@ fn a_response_that_the_stop_timeout_cuts_does_not_look_complete() {
     for (mut connection, head) in responses {
         let response = connection.body(head);
         assert!(response.as_ref().is_err_and(|error| !is_timeout(error)), "{response:?}");
+    }
+}
+
+/// Many clients read only after they have sent their request, so a blocked response must not stop the upload.
+#[test]
+#[ignore = "needs redis-server"]
+fn an_upload_continues_while_its_client_does_not_read_a_large_response() {
+    // This exceeds the buffers of all sockets on a route.
+    const SIZE: usize = 64 << 20;
+
+    let pair = Pair::start("http", |_| {
+        App::scripted(|mut connection| {
+            while let Ok(head) = connection.head() {
+                let size: usize = head.header("content-length").map_or(0, |size| size.parse().unwrap());
+                connection.send(format!("HTTP/1.1 200 OK\r\nContent-Length: {size}\r\n\r\n"));
+
+                let mut socket = connection.socket().try_clone().unwrap();
+                let download = std::thread::spawn(move || socket.write_all(&vec![b'd'; size]));
+                connection.0.read_exact(&mut vec![0; size]).unwrap();
+                download.join().unwrap().unwrap();
+            }
+        })
+    });
+
+    let upload = vec![b'u'; SIZE];
+    for route in pair.routes() {
+        // The upload reuses the connection to the app, on which a response has been the only traffic.
+        let mut connection = Connection::open(&route);
+        assert_eq!(connection.exchange(&request("GET /", "")).unwrap().status(), 200);
+
+        connection.send(request("POST /", &format!("Content-Length: {SIZE}\r\n")));
+        connection.socket().write_all(&upload).expect("the upload does not wait for the response");
+        assert_eq!(connection.response().unwrap().body.len(), SIZE);
     }
 }
 

@@ -20,8 +20,6 @@ use super::read_limit::{SMALL_READ_BYTES, Window};
 use super::settings::{Port, Protocol, Settings};
 use super::socket;
 
-/// The receive buffer with a [`Window::Small`].
-const SMALL_WINDOW_BYTES: u32 = 32 * 1024;
 /// The alternate address on IPv4. 127.0.0.1 would reach the ports and virtual hosts that an app has for localhost.
 const ALTERNATE_IPV4: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 77);
 /// The timeout of the check at the start. It covers one retransmission of the SYN.
@@ -69,7 +67,7 @@ impl Connector {
             // The peer port is closed at that address, so the kernel answers, and the app notices nothing.
             alternate.set_port(settings.peer_address.port());
             let own_ip = port.app.ip();
-            if let Err(err) = open_unless_refused(own_ip, alternate, Window::Small, CHECK_LIMIT).await {
+            if let Err(err) = open_unless_refused(own_ip, alternate, Window::SMALL, CHECK_LIMIT).await {
                 return Err(io::Error::other(format!(
                     "cannot connect from {own_ip} to {} ({err}): allow that in the firewall, or name the app's IP in \
                      --proxy (chart value proxy.appAddress=pod), with which remote clients look local to the app",
@@ -117,8 +115,8 @@ async fn open_unless_refused(
 async fn open(from: Option<IpAddr>, to: SocketAddr, window: Window, limit: Duration) -> io::Result<TcpStream> {
     let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket::configure(&socket)?;
-    if window == Window::Small {
-        socket.set_recv_buffer_size(SMALL_WINDOW_BYTES)?;
+    if let Window::Fixed(bytes) = window {
+        socket.set_recv_buffer_size(bytes)?;
     }
 
     if let Some(from) = from {

@@ -24,8 +24,9 @@ pub(super) const LARGEST_READ_BYTES: usize = MAX_UNITS * UNIT_BYTES - 1;
 /// budgets, clients that idle after an upload cannot slow down the downloads.
 static UPLOADS: Semaphore = Semaphore::const_new(0);
 static DOWNLOADS: Semaphore = Semaphore::const_new(0);
-/// The connections to the app that may have a [`Window::Scaled`].
+/// The connections to the app that may have a [`Window::Scaled`], and those that may have a [`Window::MEDIUM`].
 static SCALED_WINDOWS: Semaphore = Semaphore::const_new(0);
+static MEDIUM_WINDOWS: Semaphore = Semaphore::const_new(0);
 
 /// Fills the budgets, once for the process. A lower connection limit gets less, because it comes with less memory.
 pub(super) fn fill_budgets(max_connections: usize) {
@@ -33,6 +34,7 @@ pub(super) fn fill_budgets(max_connections: usize) {
     DOWNLOADS.add_permits(units);
     UPLOADS.add_permits(units / 2);
     SCALED_WINDOWS.add_permits(units / 4);
+    MEDIUM_WINDOWS.add_permits(units);
 }
 
 /// The kind of a socket's receive buffer. For a connection to the app, which is local, the kernel would enlarge it to
@@ -41,17 +43,23 @@ pub(super) fn fill_budgets(max_connections: usize) {
 pub(super) enum Window {
     /// The kernel tunes it.
     Automatic,
-    /// It is set before the handshake, which turns off window scaling, so it cannot grow.
-    Small,
+    /// It is set to this size before the handshake, which turns off window scaling, so it cannot grow.
+    Fixed(u32),
     /// It is set after the handshake, and grows with the reads.
     Scaled,
+}
+
+impl Window {
+    const MEDIUM: Self = Self::Fixed(32 * 1024);
+    /// Compared with a medium one, this saves 24 KiB for a slow reader, but doubles the CPU time for a fast one.
+    pub(super) const SMALL: Self = Self::Fixed(16 * 1024);
 }
 
 /// The limit of one socket's reads.
 #[derive(Debug)]
 pub(super) struct ReadLimit {
     pub(super) window: Window,
-    _scaled_window: Option<SemaphorePermit<'static>>,
+    _window_permit: Option<SemaphorePermit<'static>>,
     budget: &'static Semaphore,
     /// All units but the first.
     share: RefCell<Option<SemaphorePermit<'static>>>,
@@ -66,14 +74,16 @@ impl ReadLimit {
         Self::within(&DOWNLOADS)
     }
 
+    /// Creates the limit of a connection to the app, with the largest window that is left.
     pub(super) fn of_app() -> Self {
-        let permit = SCALED_WINDOWS.try_acquire().ok();
-        let window = if permit.is_some() { Window::Scaled } else { Window::Small };
-        Self { window, _scaled_window: permit, ..Self::within(&DOWNLOADS) }
+        let budgets = [(Window::Scaled, &SCALED_WINDOWS), (Window::MEDIUM, &MEDIUM_WINDOWS)];
+        let largest = budgets.into_iter().find_map(|(window, budget)| Some((window, budget.try_acquire().ok()?)));
+        let (window, permit) = largest.unzip();
+        Self { window: window.unwrap_or(Window::SMALL), _window_permit: permit, ..Self::within(&DOWNLOADS) }
     }
 
     const fn within(budget: &'static Semaphore) -> Self {
-        Self { window: Window::Automatic, _scaled_window: None, budget, share: RefCell::new(None) }
+        Self { window: Window::Automatic, _window_permit: None, budget, share: RefCell::new(None) }
     }
 
     fn units(&self) -> usize {

@@ -33,6 +33,10 @@ const KEEPALIVE: Duration = Duration::from_secs(60);
 /// The limit of the kernel's queue of unsent bytes, which bounds the memory that a slow reader ties up.
 const UNSENT_BYTES: u32 = 16 * 1024 - 1;
 
+/// The kernel checks that limit only for a new segment, and lets further writes fill the last one up to 64 KiB. A write
+/// of this size therefore ends its segment. Smaller ones are cheaper to keep together.
+const LARGE_WRITE_BYTES: usize = 4 * 1024;
+
 /// The smallest receive buffer with a scaled window. The handshake has advertised 64 KiB, and with less room the kernel
 /// would drop a burst of small segments, which stalls the response for 200 ms.
 const MIN_SCALED_BYTES: usize = 64 * 1024;
@@ -360,9 +364,12 @@ impl Socket {
 
     /// Writes without `writev`, which would pass through the kernel's file system layer.
     fn send(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        let is_large = slices.iter().any(|slice| slice.len() >= LARGE_WRITE_BYTES);
+        let flags = if is_large { SendFlags::NOSIGNAL | SendFlags::EOR } else { SendFlags::NOSIGNAL };
+
         Ok(match slices {
-            [only] => send(&self.stream, only, SendFlags::NOSIGNAL),
-            _ => sendmsg(&self.stream, slices, &mut SendAncillaryBuffer::default(), SendFlags::NOSIGNAL),
+            [only] => send(&self.stream, only, flags),
+            _ => sendmsg(&self.stream, slices, &mut SendAncillaryBuffer::default(), flags),
         }?)
     }
 

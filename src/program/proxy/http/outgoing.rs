@@ -2,12 +2,16 @@
 //! state to it, such as an NTLM login.
 
 use std::error::Error;
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::rc::Rc;
+use std::task::ready;
 use std::time::Duration;
 
 use hyper::body::Bytes;
-use hyper::client::conn::http1::{Builder, SendRequest};
+use hyper::client::conn::http1::{Builder, Connection, SendRequest};
 use hyper::header::HeaderValue;
+use hyper_util::rt::TokioIo;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 use tracing::debug;
@@ -15,7 +19,7 @@ use tracing::debug;
 use super::body::Relayed;
 use super::limits::HeadLimits;
 use super::pace::Pace;
-use super::wire::Wire;
+use super::wire::{Io, Wire};
 use crate::program::proxy::admission::Route;
 use crate::program::proxy::failure::{Cause, Failure, describe};
 use crate::program::proxy::upstream::Upstream;
@@ -84,14 +88,9 @@ impl Outgoing {
         let wire = Wire::new(Rc::clone(&upstream.socket));
         let address = upstream.socket.address;
         let started = builder.handshake(wire.io()).await;
-        let (sender, mut connection) = started.map_err(|err| Failure::new(Cause::AppUnavailable, address, err))?;
-        let driver = Driver(spawn_local(async move {
-            // An error during an exchange goes to that exchange, and not here.
-            if let Err(err) = (&mut connection).await {
-                debug!(%address, error = describe(&err), "idle proxy connection lost");
-            }
-            connection.into_parts().read_buf
-        }));
+        let (sender, connection) = started.map_err(|err| Failure::new(Cause::AppUnavailable, address, err))?;
+        let driver = Driver(spawn_local(drive(connection, Rc::clone(&wire))));
+
         let token = upstream.admission.token.into();
         let mut idle_checks = interval(IDLE_CHECK_INTERVAL);
         idle_checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -108,4 +107,18 @@ impl Outgoing {
         };
         Ok((self.upstream, read_ahead))
     }
+}
+
+/// Lets hyper read and write a connection, and returns the input that it read beyond a 101.
+async fn drive(mut connection: Connection<TokioIo<Io>, Relayed>, wire: Rc<Wire>) -> Bytes {
+    let ended = poll_fn(|cx| {
+        ready!(wire.poll_receiver_ready(cx));
+        Pin::new(&mut connection).poll(cx)
+    });
+
+    // An error during an exchange goes to that exchange, and not here.
+    if let Err(err) = ended.await {
+        debug!(address = %wire.socket.address, error = describe(&err), "idle proxy connection lost");
+    }
+    connection.into_parts().read_buf
 }

@@ -112,7 +112,11 @@ impl Responder<'_> {
 
         let mut response = response.map(Relayed::new);
         response.body_mut().send_to(self.client);
-        sent.outgoing.wire.read_for(self.client);
+        // A client may read the response only after its upload, which must therefore go on.
+        if !is_early {
+            sent.outgoing.wire.read_for(self.client);
+        }
+
         let download = response.body().progress();
         self.count_as_passed_on(&sent);
         reply.send(response.map(Either::Left));

@@ -26,7 +26,7 @@ pub(super) struct Wire {
     /// True while hyper has output that the kernel did not take.
     is_blocked: Cell<bool>,
     waiting_for_flush: RefCell<Vec<Waker>>,
-    /// The wire that this one's input goes to. Nothing is read while that is blocked.
+    /// The wire that the current response goes to, if hyper has nothing left to write to this one.
     reads_for: RefCell<Weak<Self>>,
     /// True once a read has met a FIN or a reset.
     has_input_ended: Cell<bool>,
@@ -58,9 +58,14 @@ impl Wire {
         TokioIo::new(Io(Reader(Rc::clone(self)).take(0)))
     }
 
-    /// Makes the reads wait for `receiver`, because hyper would keep one more chunk in memory for each slow one.
+    /// Notes that hyper only has to read for `receiver`, until [`Wire::begin_output`].
     pub(super) fn read_for(&self, receiver: &Rc<Self>) {
         self.reads_for.replace(Rc::downgrade(receiver));
+    }
+
+    /// Waits while that receiver is blocked, because hyper would allocate one more buffer for each slow reader.
+    pub(super) fn poll_receiver_ready(&self, cx: &Context<'_>) -> Poll<()> {
+        self.reads_for.borrow().upgrade().map_or(Poll::Ready(()), |receiver| receiver.poll_flushed(cx))
     }
 
     pub(super) fn is_blocked(&self) -> bool {
@@ -79,6 +84,7 @@ impl Wire {
     /// Notes that the next byte to be written begins a new message.
     pub(super) fn begin_output(&self) {
         self.written_bytes.set(0);
+        self.reads_for.take();
     }
 
     /// Returns true if hyper or the kernel still has a part of the last message. A small one fits into any receive
@@ -121,10 +127,6 @@ struct Reader(Rc<Wire>);
 impl AsyncRead for Reader {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let wire = &self.0;
-        if let Some(receiver) = wire.reads_for.borrow().upgrade() {
-            ready!(receiver.poll_flushed(cx));
-        }
-
         let read = ready!(wire.socket.poll_read_http(cx, buffer));
         // `Take` passes an empty buffer.
         if buffer.filled().is_empty() {
