@@ -131,6 +131,17 @@ mod tests {
     }
 
     #[test]
+    fn a_connection_to_the_app_gets_the_largest_window_that_is_left() {
+        fill_budgets(80);
+        let mut limits: Vec<_> = (0..6).map(|_| ReadLimit::of_app()).collect();
+        let windows: Vec<_> = limits.iter().map(|limit| limit.window).collect();
+        assert_eq!(windows, [&[Window::Scaled][..], &[Window::MEDIUM; 4], &[Window::SMALL]].concat());
+
+        limits.remove(0);
+        assert_eq!(ReadLimit::of_app().window, Window::Scaled);
+    }
+
+    #[test]
     fn limits_share_a_budget_until_they_are_dropped() {
         static BUDGET: Semaphore = Semaphore::const_new(MAX_UNITS);
         let [first, second, third] = [(); 3].map(|()| ReadLimit::within(&BUDGET));
