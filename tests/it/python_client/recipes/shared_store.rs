@@ -1,7 +1,5 @@
 //! The recipe with a shared store, when its database fails or its server stops.
 
-use std::time::Duration;
-
 use rustix::process::Signal;
 
 use test_support::python_client::PERIOD;
@@ -26,14 +24,16 @@ fn set_read_only(database: &Postgres, is_read_only: bool) {
     database.query("SELECT pg_reload_conf()");
 }
 
-/// Makes the database read-only for 7 s, and waits until ticks run again.
+/// Makes the database read-only around one tick, and waits until ticks run again.
+///
+/// A failed task starts again once a second. It can repeat that tick only if the next one is further away than that.
 pub fn outlast_read_only_database(variant: Variant) -> Trial {
     let trial = Trial::start(Recipe::SharedStore, variant);
     trial.next_tick();
 
     let_time_pass("the next tick is as far away as the last", PERIOD / 2);
     set_read_only(trial.database(), true);
-    let_time_pass("a tick falls due", Duration::from_secs(7));
+    let_time_pass("a tick falls due", PERIOD);
     set_read_only(trial.database(), false);
 
     trial.next_tick();
@@ -46,7 +46,7 @@ pub fn outlast_read_only_database(variant: Variant) -> Trial {
 fn ticks_resume_after_a_read_only_database() {
     let trial = outlast_read_only_database(Variant::default());
     assert_exclusive(&trial);
-    figure("a shared store that is read-only for 7 s", &trial.ticks().to_string());
+    figure("a shared store that is read-only for one period", &trial.ticks().to_string());
 }
 
 #[test]
