@@ -18,7 +18,7 @@ use crate::pods::{LOCK, Pair, Pod, options};
 
 /// The documented memory limit for 10,000 connections, in KiB.
 const MEMORY_LIMIT: u64 = 512 * 1024;
-/// The kernel's own structures for a socket in KiB, which a cgroup counts too. Its kernel memory shows about this much.
+/// The kernel memory of a socket without its buffers, in KiB and rounded up. A cgroup counts that too.
 const SOCKET_STRUCTURES: u64 = 5;
 /// The length of the Go app's `block`.
 const BLOCK: usize = 65_521;
@@ -38,10 +38,6 @@ fn socket_memory(pod: &Pod) -> u64 {
     // These fields are the received, the queued and the preallocated bytes.
     let bytes = |field: &str| field.strip_prefix(['r', 'w', 'f'])?.parse::<u64>().ok();
     output.stdout.split(['(', ',']).filter_map(bytes).sum::<u64>() / 1024
-}
-
-fn open_files(replica: &Replica) -> usize {
-    std::fs::read_dir(format!("/proc/{}/fd", replica.pid())).unwrap().count()
 }
 
 #[test]
@@ -152,7 +148,7 @@ fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_pr
         let (rss, kernel) = (memory(&pod.replica, "VmHWM"), socket_memory(&pod));
         let text = format!("{} MiB of peak RSS and {} MiB of socket buffers", rss / 1024, kernel / 1024);
         figure("proxy memory", &format!("{text} for 10,000 connections"));
-        let structures = open_files(&pod.replica) as u64 * SOCKET_STRUCTURES;
+        let structures = pod.replica.open_files() as u64 * SOCKET_STRUCTURES;
         assert!(rss + kernel + structures < MEMORY_LIMIT, "{text}, and {structures} KiB of socket structures");
         drop(crowds);
         pod.wait_for_metric("proxy_connections", &[], 0);
@@ -313,7 +309,7 @@ fn under_a_low_open_file_limit_clients_cannot_take_the_files_of_the_election() {
         }
         assert_eq!(clients[0].head().unwrap().status(), 200);
         pod.replica.wait_for_extend(SOON);
-        let open = open_files(&pod.replica);
+        let open = pod.replica.open_files();
         assert!(open < FILES - 64, "{open} open files");
     });
     assert_eq!(ask(&pod.address(), &request("GET /", "")).status(), 200);

@@ -53,6 +53,11 @@ impl Process {
         self.pid
     }
 
+    /// Returns the number of open file descriptors.
+    pub fn open_files(&self) -> usize {
+        std::fs::read_dir(format!("/proc/{}/fd", self.pid())).expect("the process is running").count()
+    }
+
     /// Returns the lines on standard output so far.
     pub fn stdout(&self) -> Vec<Line> {
         lock(&self.stdout).clone()

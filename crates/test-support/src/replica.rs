@@ -245,6 +245,11 @@ impl Replica {
         self.process.pid()
     }
 
+    /// Returns the number of open file descriptors.
+    pub fn open_files(&self) -> usize {
+        self.process.open_files()
+    }
+
     /// Returns the process, for access to its raw output.
     pub fn process(&self) -> &Process {
         &self.process

@@ -262,7 +262,7 @@ fn a_thousand_idle_connections_do_not_disturb_the_election() {
     let text = format!("{count} extends in {took} ms alongside {} connections, one is due every 250 ms", idle.len());
     figure("a thousand idle connections", &text);
     assert!(count >= (took / 250) as f64 * 0.8, "{count} extends in {took} ms");
-    let open = std::fs::read_dir(format!("/proc/{}/fd", replica.pid())).unwrap().count();
+    let open = replica.open_files();
     assert!(open < 1024 + 100, "{open} open files: the longest idle connections are closed for new ones");
     let mut closed = 0;
     for connection in &idle {

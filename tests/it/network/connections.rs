@@ -15,10 +15,6 @@ fn clients(server: &mut Client) -> usize {
     list.lines().filter(|line| line.contains(" laddr=127.0.0.1:")).count()
 }
 
-fn open_files(replica: &Replica) -> usize {
-    std::fs::read_dir(format!("/proc/{}/fd", replica.pid())).expect("the process is running").count()
-}
-
 /// Returns the total number of connections that the server has accepted.
 fn total_connections(server: &Server) -> u64 {
     let info = server.cli(&["INFO", "stats"]).text();
@@ -53,7 +49,7 @@ fn a_thousand_reconnects_leave_two_connections_for_each_replica_and_node() {
     let replicas = start(&servers);
     let counts = wait_settled(&replicas, &mut harness);
     assert_eq!(counts, [10, 10, 10], "two connections for each of five candidates");
-    let files: Vec<usize> = replicas.iter().map(open_files).collect();
+    let files: Vec<usize> = replicas.iter().map(Replica::open_files).collect();
     let before: u64 = servers.iter().map(total_connections).sum();
     let new_connections = || servers.iter().map(total_connections).sum::<u64>() - before;
     let mut peak = 0;
@@ -67,7 +63,7 @@ fn a_thousand_reconnects_leave_two_connections_for_each_replica_and_node() {
         peak = peak.max(harness.iter_mut().map(clients).max().expect("three nodes"));
     }
     let after = wait_settled(&replicas, &mut harness);
-    let files_after: Vec<usize> = replicas.iter().map(open_files).collect();
+    let files_after: Vec<usize> = replicas.iter().map(Replica::open_files).collect();
     figure(
         "reconnects",
         &format!(

@@ -59,7 +59,7 @@ fn clients_leave_open_files_for_a_node_that_restarts() {
         // Connections are accepted in order.
         HttpConnection::connect(&address, BRIEF).unwrap().get("/leader").unwrap();
     }
-    let open = std::fs::read_dir(format!("/proc/{}/fd", replica.pid())).unwrap().count();
+    let open = replica.open_files();
     assert!(open < LIMIT * 3 / 4, "{open} open files alongside {} clients", idle.len());
     nodes[0].start_again(Data::Lost);
     eventually("it leads", BRIEF, || nodes.values("job")[0].clone());
