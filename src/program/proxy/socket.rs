@@ -33,8 +33,8 @@ const KEEPALIVE: Duration = Duration::from_secs(60);
 /// The limit of the kernel's queue of unsent bytes, which bounds the memory that a slow reader ties up.
 const UNSENT_BYTES: u32 = 16 * 1024 - 1;
 
-/// The kernel checks that limit only for a new segment, and lets further writes fill the last one up to 64 KiB. A write
-/// of this size therefore ends its segment. Smaller ones are cheaper to keep together.
+/// The smallest write that gets `MSG_EOR`. Without that flag, the kernel appends further writes to the last queued
+/// segment, up to 64 KiB, and does not check [`UNSENT_BYTES`]. Smaller writes are cheaper to coalesce.
 const LARGE_WRITE_BYTES: usize = 4 * 1024;
 
 /// The smallest receive buffer with a scaled window. The handshake has advertised 64 KiB, and with less room the kernel
