@@ -5,7 +5,7 @@ use test_support::connection::Message;
 use test_support::{Rng, figure, scale};
 
 use crate::client::perform;
-use crate::exchange::{AppEnd, ClientEnd, Exchange, Framing, Outcome, Received, Upload, Version};
+use crate::exchange::{AppEnd, ClientEnd, Exchange, Framing, Outcome, Received, Reply, Upload, Version};
 use crate::excused::{is_same_outcome, is_same_request};
 use crate::generator::generate;
 use crate::routes::{Route, Routes};
@@ -71,6 +71,8 @@ fn fixed() -> Vec<Exchange> {
         old(),
         Exchange::plain("HEAD"),
         Exchange { is_reused: true, ..get() },
+        Exchange { reply: Reply { status: 204, size: 0, ..get().reply }, ..get() },
+        Exchange { reply: Reply { status: 304, size: 0, ..get().reply }, ..get() },
         Exchange { path: Some("/directory"), ..get() },
         Exchange { path: Some("//a/../b%2Fc%20d;e=f"), ..get() },
         Exchange { client_end: ClientEnd::HalfCloses, ..get() },

@@ -40,6 +40,10 @@ fn response(message: &Message) -> Message {
     if message.trailers.is_empty() {
         headers = without(&headers, &["trailer"]);
     }
+    // These responses never have a body, so the header frames nothing.
+    if matches!(message.try_status(), Some(204 | 304)) {
+        headers = without(&headers, &["content-length"]);
+    }
     Message { first_line, headers, ..message.clone() }
 }
 

@@ -100,6 +100,7 @@ fn unusual(_name: &str) -> App {
                 "/old-length" => "HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok",
                 "/close" => "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\nok",
                 "/not-modified" => "HTTP/1.1 304 Not Modified\r\nETag: \"1\"\r\n\r\n",
+                "/not-modified-length" => "HTTP/1.1 304 Not Modified\r\nETag: \"1\"\r\nContent-Length: 5\r\n\r\n",
                 "/hop" => {
                     "HTTP/1.1 200 OK\r\nConnection: X-Hop, keep-alive\r\nX-Hop: 1\r\nKeep-Alive: timeout=5\r\n\
                      Proxy-Connection: keep-alive\r\nUpgrade: h2c\r\nX-End: 1\r\nContent-Length: 0\r\n\r\n"
@@ -153,6 +154,21 @@ fn unusual_responses_keep_their_meaning() {
             let outcome = (response.status(), response.header("redleader-error"), response.header("retry-after"));
             assert_eq!(outcome, (502, Some("connection-lost"), None), "{target}");
         }
+    }
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_304_has_no_body_and_keeps_its_length_only_after_head() {
+    let pair = Pair::start("http", unusual);
+    for route in pair.routes() {
+        let mut kept = Connection::open(&route);
+        for (method, length) in [("GET", None), ("HEAD", Some("5"))] {
+            let head = kept.send(request(&format!("{method} /not-modified-length"), "")).head().unwrap();
+            let outcome = (head.status(), head.header("etag"), head.header("content-length"));
+            assert_eq!(outcome, (304, Some("\"1\""), length), "{method}");
+        }
+        assert_eq!(kept.exchange(&request("GET /old-length", "")).unwrap().text(), "ok");
     }
 }
 

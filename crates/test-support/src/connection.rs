@@ -25,7 +25,8 @@ impl Message {
         self.try_status().expect("a status line")
     }
 
-    pub(crate) fn try_status(&self) -> Option<u16> {
+    /// Returns the status, unless the message has no status line.
+    pub fn try_status(&self) -> Option<u16> {
         self.first_line.split(' ').nth(1)?.parse().ok()
     }
 
