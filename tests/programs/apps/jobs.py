@@ -4,7 +4,9 @@ A job adds an entry to the list "started", waits for an entry in the list "proce
 """
 
 # Only `make soak` installs Celery, which has no type hints.
+import io
 import os
+import sys
 
 from celery import Celery  # type: ignore
 from celery.signals import worker_ready  # type: ignore
@@ -12,6 +14,11 @@ from redis import Redis  # type: ignore
 
 JOBS = 3
 app = Celery(broker=os.environ["BROKER_URL"])
+
+# The wrapper logs to the same stderr. With line buffering, Celery writes a line and its end separately, and an event
+# between the two would not be valid JSON.
+assert isinstance(sys.__stderr__, io.TextIOWrapper)
+sys.__stderr__.reconfigure(line_buffering=False, write_through=False)
 
 
 def work() -> None:
