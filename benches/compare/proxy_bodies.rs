@@ -26,6 +26,11 @@ const KINDS: [(&str, Traffic); 6] = [
     ("upload of 4 MiB", Traffic { path: "/upload", upload: 4 * MIB, ..LARGE }),
 ];
 
+/// The downloads alongside which the latency is measured. Without `sendfile`, nginx serves no other request until a
+/// write blocks, so behind a proxy that keeps up with it, the latency is nginx's own.
+const DOWNLOADS: [(&str, Traffic); 2] =
+    [("`sendfile on`", Traffic { path: "/4m-sendfile", ..LARGE }), ("`sendfile off`", LARGE)];
+
 const ON_LEADER: [Path; 2] = [Path(Protocol::Http, Role::Leader), Path(Protocol::Tcp, Role::Leader)];
 const ON_STANDBY: [Path; 2] = [Path(Protocol::Http, Role::Standby), Path(Protocol::Tcp, Role::Standby)];
 const ALL: [Program; 3] = [Program::Redleader, Program::Haproxy, Program::LastRelease];
@@ -58,9 +63,9 @@ impl Bench {
     }
 
     /// Returns the median latency of small requests on one connection, while eight others download large files.
-    fn latency_alongside_downloads_us(&self, route: &Route) -> f64 {
+    fn latency_alongside_downloads_us(&self, route: &Route, downloads: Traffic) -> f64 {
         thread::scope(|scope| {
-            scope.spawn(|| Traffic { seconds: 3, ..LARGE }.send(&route.address, self.app_cpu));
+            scope.spawn(|| Traffic { seconds: 3, ..downloads }.send(&route.address, self.app_cpu));
 
             // Without the downloads, requests are many times as frequent, and would decide the median.
             let small = Traffic { connections: 1, ..SMALL };
@@ -109,6 +114,7 @@ fn start_app(ports: [&Port; 2], cpu: u32) -> Nginx {
          server {{
              listen {first}; listen {second}; root .;
              location = / {{ return 200 '{BODY}'; }}
+             location = /4m-sendfile {{ sendfile on; try_files /4m =404; }}
              location = /upload {{
                  client_max_body_size 0; client_body_buffer_size 8m;
                  proxy_pass_request_body off; proxy_set_header Content-Length ''; proxy_method GET;
@@ -138,10 +144,15 @@ pub fn measure() -> Text {
             cpu.push(Comparison { name: format!("{path}, {kind}"), medians });
         }
     }
-    let latency = ON_LEADER.map(|path| Comparison {
-        name: path.to_string(),
-        medians: bench.medians(ALL, path, |route| bench.latency_alongside_downloads_us(route)),
-    });
+
+    let mut latency = Vec::new();
+    for (setting, downloads) in DOWNLOADS {
+        for path in ON_LEADER {
+            let medians = bench.medians(ALL, path, |route| bench.latency_alongside_downloads_us(route, downloads));
+            latency.push(Comparison { name: format!("{path}, {setting}"), medians });
+        }
+    }
+
     let other_paths = bench.other_paths();
     bench.proxies.assert_same_leaders();
 
@@ -176,6 +187,8 @@ The table shows the ratio to HAProxy's CPU time.
 
 The table shows the p50 latency in µs of requests for 1 KiB on one connection, while {large} others download 4 MiB.
 It includes the wait for nginx, which serves the downloads too.
+Debian's configuration has `sendfile on`, and the tables above have nginx's built-in default, `sendfile off`.
+With that default, nginx writes a file until its socket is full, so on a host where the proxy keeps up with it, a small request waits in nginx for whole downloads.
 
 {latency}",
         nginx = version("nginx"),
