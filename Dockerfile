@@ -5,10 +5,10 @@
 #
 # The platform is that of the cluster. `make release` builds for amd64 and arm64 without Docker, and supplies
 # its own files in place of the `build` stage.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 ENV CARGO_TARGET_DIR=/target
 # This embeds the list of crates in the binary. Without it, a vulnerability scan finds no package and always passes.
-RUN cargo install --locked --debug cargo-auditable@0.7.7
+RUN cargo install --locked --debug cargo-auditable@0.7.8
 WORKDIR /src
 COPY Cargo.toml Cargo.lock ./
 COPY crates crates

@@ -30,19 +30,21 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - name: Install Rust
-        run: rustup default 1.95 && rustup component add clippy rustfmt
+        run: rustup default 1.100 && rustup component add clippy rustfmt
       - name: Install Redis and ShellCheck
         run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends redis-server shellcheck
       # The tests of the charts install Helm with it.
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
+      - name: Install Python, Node.js, Java and GCC
+        run: .ci/languages "$RUNNER_TEMP/languages" >>"$GITHUB_PATH"
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: |
             ~/.cargo/registry
             ~/.cache/redleader/dependencies
-          key: quick-rust-1.95-${{ hashFiles('Cargo.lock', '.cargo/config.toml') }}
+          key: quick-rust-1.100-${{ hashFiles('Cargo.lock', '.cargo/config.toml') }}
       - name: Run the checks, the everyday tests and the tests of the charts
         run: |
           cargo fetch --locked
@@ -63,13 +65,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
+      - name: Install Python, Node.js, Java and GCC
+        run: .ci/languages "$RUNNER_TEMP/languages" >>"$GITHUB_PATH"
       - name: Install Rust
-        run: rustup default 1.95 && rustup component add clippy rustfmt
+        run: rustup default 1.100 && rustup component add clippy rustfmt
       - name: Run all tests
         # Network namespaces, cgroups and the cluster need root.
         run: sudo -E env "PATH=$PATH" .ci/run
@@ -84,7 +88,7 @@ jobs:
         with:
           persist-credentials: false
       - name: Install Rust
-        run: rustup default 1.95
+        run: rustup default 1.100
       - name: Check that the simulator detects every mutant
         run: make mutants
 

@@ -21,13 +21,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
+      - name: Install Python, Node.js, Java and GCC
+        run: .ci/languages "$RUNNER_TEMP/languages" >>"$GITHUB_PATH"
       - name: Install Rust
-        run: rustup default 1.95
+        run: rustup default 1.100
       - name: Check the dashboards and alerts
         # Installing the system packages needs root.
         run: sudo -E env "PATH=$PATH" make dashboards SCALE=soak

@@ -32,6 +32,10 @@ jobs:
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
+      - name: Install Python, Node.js, Java and GCC
+        run: .ci/languages "$RUNNER_TEMP/languages" >>"$GITHUB_PATH"
+      - name: Install Rust
+        run: rustup default 1.100
       - uses: azure/setup-helm@9bc31f4ebc9c6b171d7bfbaa5d006ae7abdb4310 # v5.0.1
       - uses: sigstore/cosign-installer@7e8b541eb2e61bf99390e1afd4be13a184e9ebc5 # v3.10.1
       - name: Check that the tag matches the version

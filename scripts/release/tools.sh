@@ -10,16 +10,18 @@ version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
 name=redleader-$version
 
 # Build with the minimum supported Rust version, so that each release verifies it.
-rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1.0/p' Cargo.toml)
+rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
+# The arm64 binary needs the sources of the standard library. This is the newest version that conda-forge's mirrors have.
+arm64_rust=1.96.0
 auditable=$(sed -n 's/^RUN .* cargo-auditable@//p' Dockerfile)
 cyclonedx=0.5.10
 qemu=10.2.2
 syft=1.44.0
 tools=${REDLEADER_CACHE:-$HOME/.cache/redleader}/release
-toolchain=$tools/rust-$rust
+arm64_toolchain=$tools/rust-$arm64_rust
 emulator=$tools/qemu-$qemu
 scanner=$tools/syft-$syft
-export PATH=$toolchain/bin:$tools/auditable-$auditable/bin:$tools/cyclonedx-$cyclonedx/bin:$PATH:/usr/sbin:/sbin
+export PATH=$tools/auditable-$auditable/bin:$tools/cyclonedx-$cyclonedx/bin:$PATH:/usr/sbin:/sbin
 
 die() {
     printf '%s\n' "$*" >&2
@@ -61,10 +63,11 @@ cargo_plugin() {
 
 release_tools() {
     [ "$(uname -m)" = x86_64 ] || die "a release is built on an amd64 host, for both architectures"
+    [[ $(rustc --version) = "rustc $rust."* ]] || die "a release is built with Rust $rust: run rustup override set $rust"
     from_debian cc=build-essential buildah=buildah jq=jq update-ca-certificates=ca-certificates \
         aarch64-linux-gnu-gcc=crossbuild-essential-arm64 pip3=python3-pip
-    # The C compilers and libraries are Debian's.
-    from_conda "$toolchain" --no-deps rust-std-x86_64-unknown-linux-gnu="$rust" rust-src="$rust" rust="$rust"
+    # The C compilers and libraries are the host's.
+    from_conda "$arm64_toolchain" --no-deps {rust-std-x86_64-unknown-linux-gnu,rust-src,rust}="$arm64_rust"
     cargo_plugin auditable "$auditable"
     cargo_plugin cyclonedx "$cyclonedx"
 }

@@ -3,14 +3,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static void end(int signal) { (void)signal; _exit(0); }
+static void end(int) { _exit(0); }
 
-static void reap(int signal) {
-    (void)signal;
-    while (waitpid(-1, NULL, WNOHANG) > 0) { }
+static void reap(int) {
+    while (waitpid(-1, nullptr, WNOHANG) > 0) { }
 }
 
-int main(void) {
+int main() {
     signal(SIGTERM, end);
     signal(SIGINT, end);
     signal(SIGCHLD, reap);

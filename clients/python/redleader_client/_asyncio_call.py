@@ -8,14 +8,14 @@ from typing import Any
 
 from ._election import Election
 
-_current: ContextVar["AsyncioCall"] = ContextVar("redleader_call")
+_current: ContextVar[AsyncioCall] = ContextVar("redleader_call")
 
 
 class AsyncioCall:
     """A call in the current asyncio task. Only the thread of the event loop may use it.
 
-    A second cancellation makes asyncio.wait_for and asyncio.wait stop waiting for their subtasks, which would then work
-    on alongside the successor. Those subtasks are therefore cancelled too, and the call lasts until they have ended.
+    A second cancellation makes asyncio.wait stop waiting for its subtasks, which would then work on alongside the
+    successor. Those subtasks are therefore cancelled too, and the call lasts until they have ended.
     """
 
     def __init__(self, election: Election) -> None:
@@ -48,7 +48,7 @@ class AsyncioCall:
         self._is_cancelled = True
         self._task.cancel()
 
-    def _waits_for(self, task: "asyncio.Task[Any]") -> bool:
+    def _waits_for(self, task: asyncio.Task[Any]) -> bool:
         # Every way to wait for a task adds a callback with the waiter's context, which no public function reveals.
         callbacks = getattr(task, "_callbacks", None) or ()
         return task is not self._task and any(context.get(_current) is self for _, context in callbacks)

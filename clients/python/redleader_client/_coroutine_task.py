@@ -11,8 +11,8 @@ from ._election import Work
 from ._exit import register_exit_hooks
 from ._supervisor import STOP_TIME, Call, StopReason, Supervisor
 
-# A library can swallow a cancellation, as asyncio.wait_for does before Python 3.12, or wait long in its clean-up. The
-# cancellation is therefore repeated for this time before the process would exit.
+# A library can swallow a cancellation, or wait long in its clean-up. The cancellation is therefore repeated for this
+# time before the process would exit.
 _REPEAT_TIME = 0.25
 _POLL_INTERVAL = 0.002
 

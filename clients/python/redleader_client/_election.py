@@ -109,7 +109,7 @@ class Election(ABC):
         """Returns the object to await for one call of a task."""
         return call
 
-    def cancel_subtask(self, subtask: "asyncio.Task[Any]") -> None:
+    def cancel_subtask(self, subtask: asyncio.Task[Any]) -> None:
         """Cancels an asyncio task for which an overdue call waits."""
         subtask.cancel()
 

@@ -8,7 +8,6 @@ import atexit
 import functools
 import sys
 import threading
-from contextlib import suppress
 
 from . import _clock
 from ._log import logger
@@ -55,8 +54,7 @@ def _after_main_thread() -> None:
         return
 
     # This hook must not wait for them, because they may wait for the main thread.
-    with suppress(RuntimeError):  # early releases of Python 3.12 start no thread now, which leaves atexit
-        start_thread(_stop_after_serving_threads)
+    start_thread(_stop_after_serving_threads)
 
 
 def _stop_after_serving_threads() -> None:

@@ -1,7 +1,7 @@
 """The state that a forked child must not share with its parent."""
 
 import os
-from typing import TypeVar, cast
+from typing import cast
 
 
 class ProcessState:
@@ -11,15 +11,13 @@ class ProcessState:
         """Closes a child's copies of the parent's sockets. It must take no lock, because the holder may be gone."""
 
 
-_State = TypeVar("_State", bound=ProcessState)
-
 _states: dict[int, dict[type[ProcessState], ProcessState]] = {}
 
 
-def state_of(kind: type[_State]) -> _State:
+def state_of[State: ProcessState](kind: type[State]) -> State:
     """Returns this process's instance of a class."""
     states = _own_states()
-    return cast(_State, states.get(kind) or states.setdefault(kind, kind()))
+    return cast(State, states.get(kind) or states.setdefault(kind, kind()))
 
 
 def _own_states() -> dict[type[ProcessState], ProcessState]:

@@ -57,7 +57,7 @@ class _Supervisors(ProcessState):
         self.by_key: dict[tuple[Hashable, str], Supervisor] = {}
 
 
-def supervisors() -> list["Supervisor"]:
+def supervisors() -> list[Supervisor]:
     """Returns the supervisors of this process that are not closed."""
     return list(state_of(_Supervisors).by_key.copy().values())
 

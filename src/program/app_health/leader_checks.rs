@@ -2,7 +2,6 @@
 //!
 //! None of them is a condition for campaigning, because the app may run or listen only while its replica leads.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
 
@@ -63,7 +62,7 @@ struct LeaderChecks {
 
 impl LeaderChecks {
     /// Checks an app that is running in this leadership, if any, and then keeps its report as a standby current.
-    async fn follow(&mut self, running: Option<Token>) -> Infallible {
+    async fn follow(&mut self, running: Option<Token>) -> ! {
         let mut watch = self.monitor.watch.clone();
         let token = running.or_else(|| watch.leading().map(|belief| belief.token));
         let step_down = async {
@@ -87,7 +86,7 @@ impl LeaderChecks {
         pending().await
     }
 
-    async fn check(&mut self) -> Infallible {
+    async fn check(&mut self) -> ! {
         let Self { app, monitor, serving, liveness } = self;
         let started = SetOnce::new();
         let check_liveness = async {
@@ -107,7 +106,7 @@ impl LeaderChecks {
     }
 }
 
-async fn keep_checking_liveness(probe: &Probe, checker: &mut Checker, monitor: &AppMonitor) -> Infallible {
+async fn keep_checking_liveness(probe: &Probe, checker: &mut Checker, monitor: &AppMonitor) -> ! {
     let schedule = Schedule::for_liveness(clock::now());
     loop {
         let began = clock::now();

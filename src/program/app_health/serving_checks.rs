@@ -1,6 +1,5 @@
 //! The checks that requests wait for: an open proxied port, the startup check, and then the readiness check.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
@@ -61,7 +60,7 @@ impl ServingChecks {
 
     /// Checks one run of the app, and again whenever it has closed its ports. Sets `started` when the startup check has
     /// passed.
-    pub(super) async fn run(&mut self, app: &WatchedApp, monitor: &AppMonitor, started: &SetOnce<()>) -> Infallible {
+    pub(super) async fn run(&mut self, app: &WatchedApp, monitor: &AppMonitor, started: &SetOnce<()>) -> ! {
         let is_unobserved = self.ports.is_none() && self.startup.is_none() && self.readiness.is_none();
         if is_unobserved && monitor.machine().failure_count() > 0 {
             sleep(PROBATION).await;
@@ -71,7 +70,7 @@ impl ServingChecks {
             let needs_port = !app.has_command || started.initialized();
             self.await_serving(needs_port, monitor, started).await;
             monitor.observe(Observation::Serving).await;
-            let Some(ports) = &mut self.ports else { return pending().await };
+            let Some(ports) = &mut self.ports else { pending().await };
             ports.closed(app.every / 4).await;
             monitor.observe(Observation::PortsClosed).await;
         }

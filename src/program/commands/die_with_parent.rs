@@ -78,7 +78,7 @@ fn exec_inheriting(inherited: &str, words: &[OsString]) -> io::Result<Infallible
     let _inside = runtime.enter();
     let _caught = signal(SignalKind::pipe())?;
     inherited.restore()?;
-    Ok(execvp(&words[0], &words)?)
+    execvp(&words[0], &words).map_err(io::Error::from)
 }
 
 /// Returns the exit code that a shell uses for this exec error.

@@ -6,7 +6,6 @@
 //! This is not a publisher. It waits for the successor's own pod, which may never become Ready, and a denial only
 //! leaves the pod to its kubelet. Neither is a pending publication, and neither may fire an alert.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use tracing::{info, warn};
@@ -75,7 +74,7 @@ impl StaleReady {
     }
 
     /// Checks the predecessors of one leadership, if there are any, and then waits forever.
-    async fn check_once(&mut self, displaced: Option<&Displaced>) -> Infallible {
+    async fn check_once(&mut self, displaced: Option<&Displaced>) -> ! {
         if let Some(Displaced { names, successor }) = displaced {
             let mut unchecked = names.clone();
             while !unchecked.is_empty() {

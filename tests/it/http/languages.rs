@@ -149,18 +149,15 @@ fn node_js_withdraws_its_promise() {
     long_tasks::withdraw_their_promise(node_js);
 }
 
-/// Older versions of Node.js ignore `NODE_USE_ENV_PROXY`.
 #[test]
-#[ignore = "needs Node.js 24 and TypeScript"]
-fn node_js_24_ignores_the_proxy_of_its_environment() {
+#[ignore = "needs Node.js and TypeScript"]
+fn node_js_ignores_the_proxy_of_its_environment() {
     let nodes = Servers::start(1);
     let sidecar = Sidecar::start(&long_tasks::lock(&nodes), TTL, &nodes.urls());
 
     for units in [Units::AsDocumented, LONG_TASK] {
         let mut project = node_js(units);
-        let path = format!("{}:{}", cache().join("node-24/bin").display(), setting("PATH").unwrap());
-        project.environment.extend([("PATH", path), ("NODE_USE_ENV_PROXY", "1".to_owned())]);
-        assert!(project.check("node --version").starts_with("v24."));
+        project.environment.push(("NODE_USE_ENV_PROXY", "1".to_owned()));
 
         project.start(&sidecar.address()).wait_for_work(&sidecar, 0);
     }
@@ -314,8 +311,12 @@ fn python(units: Units) -> Project {
 
 fn python_of(source: &str) -> Project {
     let mut project = Project::of("app.py", source, "python3 -W error app.py");
-    project.environment.push(("PYTHONPATH", installed().display().to_string()));
-    project.check("mypy --strict app.py");
+    let client = installed().display().to_string();
+    project.environment = vec![("PYTHONPATH", format!("{client}:{}", cache().join("singleton").display()))];
+    project.check("python3 -m mypy --strict app.py");
+
+    // The program needs nothing but the client.
+    project.environment = vec![("PYTHONPATH", client)];
     project
 }
 
@@ -359,7 +360,7 @@ fn node_js(units: Units) -> Project {
     let project = Project::of("app.mjs", &source("app.mjs", units), "node app.mjs").with(units);
     std::os::unix::fs::symlink(cache().join("typescript/node_modules"), project.directory.join("node_modules"))
         .unwrap();
-    project.check("node_modules/.bin/tsc --noEmit --checkJs --strict --skipLibCheck --module nodenext app.mjs");
+    project.check("node_modules/.bin/tsc --noEmit --checkJs --skipLibCheck --module nodenext --types node app.mjs");
     project
 }
 

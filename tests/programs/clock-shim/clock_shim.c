@@ -35,7 +35,7 @@ static void read_file(int64_t now) {
     const char *path = getenv("CLOCK_SHIM");
     char text[96];
     /* Skip the read if another thread is already doing it. */
-    if (path == NULL || pthread_mutex_trylock(&reading) != 0) return;
+    if (path == nullptr || pthread_mutex_trylock(&reading) != 0) return;
     int file = open(path, O_RDONLY | O_CLOEXEC);
     if (file >= 0) {
         ssize_t length = read(file, text, sizeof text - 1);
@@ -73,7 +73,7 @@ int gettimeofday(struct timeval *restrict tv, void *restrict zone) {
 
 time_t time(time_t *result) {
     time_t now = shifted_us() / 1000000;
-    if (result != NULL) *result = now;
+    if (result != nullptr) *result = now;
     return now;
 }
 

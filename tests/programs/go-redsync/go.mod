@@ -1,11 +1,11 @@
 module redleader.dev/tests/programs/go-redsync
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/go-redsync/redsync/v4 v4.18.1
-	github.com/redis/go-redis/v9 v9.23.0
-	golang.org/x/sys v0.50.0
+	github.com/redis/go-redis/v9 v9.24.1
+	golang.org/x/sys v0.51.0
 )
 
 require (

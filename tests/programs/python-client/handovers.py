@@ -32,7 +32,7 @@ class Task:
 
     async def in_coroutine(self, token, clean_up_seconds=0.4):
         self.began = time.monotonic()
-        # This also swallows the cancellation, as asyncio.wait_for can before Python 3.12.
+        # This also swallows the cancellation, as some libraries do.
         with suppress(asyncio.CancelledError):
             await asyncio.Event().wait()
 
@@ -114,7 +114,7 @@ class SwallowedCancellation(Handover):
     def test_a_coroutine_is_cancelled_again_and_the_process_lives(self):
         task = Task()
         self.start_coroutine(task.in_slow_coroutine, self.name)
-        # Before Python 3.12, wait_for runs a subtask, and abandons it at a second cancellation.
+        # wait_for stops waiting for a subtask at a second cancellation.
         nested = Task()
         self.start_coroutine(lambda token: asyncio.wait_for(nested.in_slow_coroutine(token), TIMEOUT), "nested")
 

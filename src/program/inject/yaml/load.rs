@@ -77,7 +77,7 @@ impl<'a> Loader<'a> {
                 self.line = err.marker().line();
                 Err(format!("is not valid YAML: {}", err.info()))
             }
-            None => Ok(Event::StreamEnd),
+            None => Err("is not valid YAML: it ends too early".to_owned()),
         }
     }
 
@@ -85,7 +85,7 @@ impl<'a> Loader<'a> {
         let mut document = Value::Null;
         loop {
             let event = self.next()?;
-            if matches!(event, Event::StreamEnd) {
+            if matches!(event, Event::StreamEnd { .. }) {
                 return Ok(document);
             }
             if event.is_node() && !document.is_null() {
@@ -101,16 +101,16 @@ impl<'a> Loader<'a> {
         check_depth(depth)?;
 
         let anchor = event.anchor_id();
-        let node = if let Event::Scalar(text, style, _, tag) = &event {
+        let node = if let Event::Scalar { value: text, style, tag, .. } = &event {
             self.quotes.note(key, text, *style);
             Node::new(scalar_value(text, *style, tag.as_deref())?)
         } else if let Some(anchor) = event.alias_id() {
             let node = self.anchors.get(&anchor).ok_or("has an alias inside its own anchor: remove it")?;
             check_depth(depth + node.height)?;
             self.copies.copy(node)?
-        } else if matches!(event, Event::SequenceStart(..)) {
+        } else if matches!(event, Event::SequenceStart { .. }) {
             self.sequence(key, depth)?
-        } else if matches!(event, Event::MappingStart(..)) {
+        } else if matches!(event, Event::MappingStart { .. }) {
             self.mapping(depth)?
         } else {
             return Err("is not valid YAML: a value is missing".to_owned());
@@ -127,7 +127,7 @@ impl<'a> Loader<'a> {
         let mut items = Vec::new();
         loop {
             let event = self.next()?;
-            if matches!(event, Event::SequenceEnd) {
+            if matches!(event, Event::SequenceEnd { .. }) {
                 return Ok(Node { value: items.into(), ..sequence });
             }
             items.push(sequence.adopt(self.node(event, key, depth + 1)?));
@@ -139,11 +139,11 @@ impl<'a> Loader<'a> {
         let mut entries = Map::new();
         loop {
             let event = self.next()?;
-            if matches!(event, Event::MappingEnd) {
+            if matches!(event, Event::MappingEnd { .. }) {
                 return Ok(Node { value: entries.into(), ..mapping });
             }
 
-            let is_merge = event.scalar() == Some(("<<", ScalarStyle::Plain));
+            let is_merge = matches!(event.scalar(), Some(("<<", ScalarStyle::Plain { .. })));
             let key = scalar::key(mapping.adopt(self.node(event, "", depth + 1)?));
             let key = key.ok_or("has a key that is not text, such as `null` or an unrendered `{{ … }}`: quote it")?;
 
@@ -178,7 +178,7 @@ fn check_depth(depth: usize) -> Result<(), String> {
 fn scalar_value(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, &'static str> {
     let value = match tag {
         Some(tag) => scalar::tagged(&tag.suffix_in_namespace("tag:yaml.org,2002:").unwrap_or_default(), text),
-        None if style == ScalarStyle::Plain => scalar::plain(text),
+        None if matches!(style, ScalarStyle::Plain { .. }) => scalar::plain(text),
         None => Some(text.into()),
     };
     value.ok_or("has a value that is not finite, or does not fit its tag: quote it, or remove the tag")

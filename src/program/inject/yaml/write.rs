@@ -31,9 +31,9 @@ impl PlaceholderQuotes {
         }
         // The crate rejects single quotes around a text that needs an escape.
         let needs_escape = |ch: char| !matches!(ch, ' '..='~') || matches!(ch, '\'' | '\\');
-        let quotes = if style == ScalarStyle::Plain {
+        let quotes = if matches!(style, ScalarStyle::Plain { .. }) {
             Quotes::IfNeeded
-        } else if style == ScalarStyle::SingleQuoted && !text.contains(needs_escape) {
+        } else if matches!(style, ScalarStyle::SingleQuoted { .. }) && !text.contains(needs_escape) {
             Quotes::Single
         } else {
             Quotes::Double

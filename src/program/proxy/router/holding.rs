@@ -1,7 +1,6 @@
 //! Holds a request until a leader has admitted it.
 
 use std::cell::Cell;
-use std::convert::Infallible;
 use std::future::pending;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
@@ -85,7 +84,7 @@ impl Router {
         Err(Failure { cause: Cause::ClientGone, ..queue.last_failure() })
     }
 
-    async fn log_long_hold(&self, queue: &Queue, client: &Socket, since: Moment) -> Infallible {
+    async fn log_long_hold(&self, queue: &Queue, client: &Socket, since: Moment) -> ! {
         sleep((since + LONG_HOLD).since(clock::now())).await;
         self.log.failure(Event::RequestHeld, &queue.last_failure(), client.address);
         pending().await

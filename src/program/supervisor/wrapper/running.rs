@@ -1,6 +1,5 @@
 //! Runs one child, CMD or a hook, from the start of its watchdog until all its processes are gone.
 
-use std::convert::Infallible;
 use std::fs::File;
 use std::io;
 use std::os::fd::AsFd as _;
@@ -313,7 +312,7 @@ impl Wrapper {
 }
 
 /// Warns once if a descendant leaves the cgroup. The checks back off, because each one reads /proc.
-async fn warn_of_cgroup_escape(token: Token) -> Infallible {
+async fn warn_of_cgroup_escape(token: Token) -> ! {
     let mut checks = Backoff::new(PAUSE);
     loop {
         sleep(checks.pause(MAX_PAUSE)).await;
@@ -321,9 +320,10 @@ async fn warn_of_cgroup_escape(token: Token) -> Infallible {
             let reason = "it would survive a kill of the whole unit, and run alongside the next leader: \
                           start it without `su -` or `systemd-run --scope`, for example with `setpriv`";
             warn!(token, pid, reason, "a process has left the cgroup");
-            return std::future::pending().await;
+            break;
         }
     }
+    std::future::pending().await
 }
 
 fn log_deadline(token: Token, deadline: Moment) {

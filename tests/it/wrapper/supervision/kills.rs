@@ -138,7 +138,7 @@ fn jobs_never_overlap_with_file_capabilities_as_root() {
 #[ignore = "needs root"]
 fn jobs_never_overlap_under_a_seccomp_filter_without_pidfd_as_root() {
     let source = repository().join("tests/it/wrapper/supervision/without_pidfd.c");
-    let build = format!("gcc -o filter {}", quoted(source));
+    let build = format!("gcc -std=gnu23 -o filter {}", quoted(source));
     Fixture::new(&build).assert_no_overlap("a filter without pidfd", &format!("./filter {AS_NOBODY}"), DAEMON);
 }
 
