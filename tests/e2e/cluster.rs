@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::caller::get_within;
 use crate::release::LONG;
 use test_support::figures::{figure, setting};
+use test_support::root_files::{copy, copy_libraries};
 use test_support::wait::{boot_ms, eventually};
 use test_support::{HttpClient, Process, Released};
 
@@ -347,19 +348,6 @@ pub fn copy_libraries_of_last_release(root: &Path) {
     if let Some(program) = Released::newest().binary() {
         copy_libraries(&program, root);
     }
-}
-
-fn copy_libraries(program: &Path, root: &Path) {
-    let libraries = must_succeed("ldd", Command::new("ldd").arg(program).output().expect("ldd is there"));
-    for word in libraries.split_whitespace().filter(|word| word.starts_with('/')) {
-        copy(Path::new(word), &root.join(word.trim_start_matches('/')));
-    }
-}
-
-/// Copies a file, and creates the directories above the copy.
-pub fn copy(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to.parent().expect("a file is in a directory")).expect("the directory is writable");
-    std::fs::copy(from, to).unwrap_or_else(|err| panic!("{}: {err}", from.display()));
 }
 
 /// Installs pip and the Python client's build backend. Call it before the cluster starts, because that has no egress.

@@ -10,10 +10,11 @@ use serde_json::Value;
 use super::inject::shell::{APP, Shell};
 use super::proxy::servers::settled_leader;
 use crate::case::{Case, in_parallel, sample};
-use crate::cluster::{Cluster, IMAGE, copy, copy_with_libraries, image};
+use crate::cluster::{Cluster, IMAGE, copy_with_libraries, image};
 use crate::pod;
 use crate::release::{LONG, ONE_NODE, Release, chart, render};
 use redleader::internals::inject::objects;
+use test_support::root_files::copy;
 use test_support::{Apache, Network, ReplicaOptions, SOON, Server, Servers, eventually, get};
 
 pub const CASES: &[Case] = &[

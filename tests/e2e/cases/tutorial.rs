@@ -8,9 +8,10 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::case::Case;
-use crate::cluster::{Cluster, cache, copy, must_succeed, package};
+use crate::cluster::{Cluster, cache, must_succeed, package};
 use crate::pod::leading;
 use crate::release::{LONG, ONE_NODE, Release};
+use test_support::root_files::copy;
 use test_support::tutorial::Step;
 use test_support::wait::{wait_until, within};
 use test_support::{Process, TempDir};

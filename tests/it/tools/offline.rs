@@ -4,6 +4,7 @@ use std::process::Command;
 
 use rustix::process::{Pid, Signal, kill_process};
 
+use test_support::root_files::copy_libraries;
 use test_support::{BRIEF, Process, Servers, TempDir, binary, eventually, run};
 
 #[test]
@@ -81,14 +82,7 @@ fn install_works_in_an_empty_image_as_root() {
         std::fs::create_dir(root.join(directory)).unwrap();
     }
     std::fs::copy(binary(), root.join("redleader")).unwrap();
-    let mut ldd = Command::new("ldd");
-    ldd.arg(binary());
-    let libraries = run("ldd", ldd, BRIEF).stdout;
-    for library in libraries.split_whitespace().filter(|word| word.starts_with('/')) {
-        let target = root.join(library.trim_start_matches('/'));
-        std::fs::create_dir_all(target.parent().unwrap()).unwrap();
-        std::fs::copy(library, target).unwrap();
-    }
+    copy_libraries(&binary(), root.path());
     let mut inside = Command::new("unshare");
     let script = "mount --bind /proc \"$1/proc\" && chroot \"$1\" /redleader install /out && \
                   exec chroot \"$1\" /out/redleader --version";

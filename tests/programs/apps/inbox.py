@@ -1,4 +1,4 @@
-"""Python's single-threaded HTTP server, with its default listen backlog of 5. Usage: inbox.py IP:PORT
+"""Python's single-threaded HTTP server, with a listen backlog of 5. Usage: inbox.py IP:PORT
 
 It prints the target and the body of each request, and then works on it for 30 ms.
 """
@@ -18,9 +18,13 @@ class Handler(BaseHTTPRequestHandler):
             self.wfile.write(b"HTTP/1.0 204 No Content\r\n\r\n")
 
 
+class Server(HTTPServer):
+    request_queue_size = 5
+
+
 def main() -> None:
     host, port = sys.argv[1].rsplit(":", 1)
-    HTTPServer((host, int(port)), Handler).serve_forever()
+    Server((host, int(port)), Handler).serve_forever()
 
 
 main()

@@ -5,10 +5,11 @@ use std::sync::Once;
 
 use super::shell::{APP, Shell};
 use crate::cases::proxy::servers::{Server, post};
-use crate::cluster::{Cluster, copy, copy_with_libraries, image, package, which};
+use crate::cluster::{Cluster, copy_with_libraries, image, package, which};
 use crate::pooled_client::Client;
 use crate::release::LONG;
 use test_support::fixed_rate::FixedRate;
+use test_support::root_files::copy;
 use test_support::wait::eventually;
 
 /// Requests a second.

@@ -10,9 +10,10 @@ use serde_json::Value;
 use super::shell::{APP, Shell, commands, is_replica};
 use crate::caller::call;
 use crate::cases::recipes::volume;
-use crate::cluster::{Cluster, copy, copy_with_libraries, image, package, which};
+use crate::cluster::{Cluster, copy_with_libraries, image, package, which};
 use crate::pod::name;
 use crate::release::{LONG, Release};
+use test_support::root_files::copy;
 use test_support::wait::eventually;
 use test_support::{Repeated, assert_safe};
 

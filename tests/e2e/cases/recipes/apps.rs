@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Once;
 
-use crate::cluster::{Cluster, copy, copy_with_libraries, image, must_succeed, script, which};
+use crate::cluster::{Cluster, copy_with_libraries, image, must_succeed, script, which};
 use crate::pooled_client::Client;
 use crate::release::{Release, remaining_problems};
+use test_support::root_files::copy;
 
 /// A flag for every Pushgateway under load. Its consistency check makes the cost of a push linear in the number of
 /// stored metrics, so on a slow host the writers would use all CPUs. Without the check, it acknowledges a push once
