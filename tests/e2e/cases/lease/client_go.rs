@@ -2,6 +2,8 @@
 
 use std::thread;
 
+use serde_json::json;
+
 use super::faults::Fault;
 use crate::cluster::Cluster;
 use crate::lease_fixture::Side::{ClientGo, Redleader};
@@ -57,13 +59,21 @@ pub fn every_fault(cluster: &Cluster) {
                     let_time_pass("the old leader detects the loss", fixture.ttl);
                     check(&fixture, &format!("{leads:?} {flags:?} leads, {fault:?}"), *overlap);
                     if *fault == Fault::StoppedWhilePartitioned {
-                        // In client-go v0.34 to v0.37, a late release clears the successor's record.
-                        assert_eq!(standby.replica.wait_for_message("stepped down", 1, LONG).text("reason"), "lost");
+                        check_late_release(&fixture, &standby);
                     }
                 }
             });
         }
     });
+}
+
+/// The late release of this client-go spares the successor's record. That of v0.34 to v0.37 clears it, which the test
+/// then imitates.
+fn check_late_release(fixture: &LeaseFixture<'_>, successor: &Contender) {
+    assert!(successor.replica.logged("stepped down").is_empty(), "the late release has deposed the successor");
+
+    fixture.replace(&json!({"holderIdentity": "", "leaseDurationSeconds": 1}));
+    assert_eq!(successor.replica.wait_for_message("stepped down", 1, LONG).text("reason"), "lost");
 }
 
 /// Restarts the API server on this port while each side leads a Lease.
