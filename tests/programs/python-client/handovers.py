@@ -45,6 +45,15 @@ class Task:
     async def in_slow_coroutine(self, token):
         await self.in_coroutine(token, TIMEOUT)
 
+    async def in_subtask(self, token):
+        """Passes the first cancellation on to a subtask, and abandons that at the second."""
+        subtask = asyncio.create_task(self.in_slow_coroutine(token))
+        try:
+            await asyncio.wait([subtask])
+        finally:
+            subtask.cancel()
+            await asyncio.wait([subtask])
+
 
 class Handover(Case):
     def start_coroutine(self, task, name, **options):
@@ -114,9 +123,8 @@ class SwallowedCancellation(Handover):
     def test_a_coroutine_is_cancelled_again_and_the_process_lives(self):
         task = Task()
         self.start_coroutine(task.in_slow_coroutine, self.name)
-        # wait_for stops waiting for a subtask at a second cancellation.
         nested = Task()
-        self.start_coroutine(lambda token: asyncio.wait_for(nested.in_slow_coroutine(token), TIMEOUT), "nested")
+        self.start_coroutine(nested.in_subtask, "nested")
 
         self.hand_over([task, nested], self.start_successor())
         self.assertGreater(task.ended - task.cancelled, 1, "the clean-up has lost its second")
