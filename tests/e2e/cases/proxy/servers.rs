@@ -8,11 +8,12 @@ use serde_json::Value;
 
 use crate::caller::get;
 use crate::cluster::{
-    Cluster, copy, copy_libraries_of_last_release, copy_with_libraries, image, must_succeed, package, which,
+    Cluster, copy_libraries_of_last_release, copy_with_libraries, image, must_succeed, package, which,
 };
 use crate::pod::{address, name, role};
 use crate::pooled_client::Client;
 use crate::release::{LONG, Release};
+use test_support::root_files::copy;
 use test_support::wait::eventually;
 
 /// An HTTP server that is unaware of redleader, and exits at once on SIGTERM.
