@@ -41,8 +41,8 @@ fn the_crate_alone_reads_some_values_otherwise_than_kubectl() {
     let mut options = serde_saphyr::Options::default();
     options.legacy_octal_numbers = true;
     options.strict_booleans = false;
-    let agreeing = ["0644", "on", "1_000", "2026-01-02"].map(|value| (value, true));
-    let differing = ["{on: 1}", "{a: 1, <<: {a: 2}}", "0X1F", "1_0.5", "oN"].map(|value| (value, false));
+    let agreeing = ["0644", "on", "1_000", "0X1F", "2026-01-02"].map(|value| (value, true));
+    let differing = ["{on: 1}", "{a: 1, <<: {a: 2}}", "1_0.5", "oN"].map(|value| (value, false));
     for (value, agrees) in agreeing.into_iter().chain(differing) {
         let document = format!("apiVersion: v1\nkind: Other\nmetadata: {{name: a}}\nvalue: {value}\n");
         let by_kubectl = read_by_kubectl(&document).objects;

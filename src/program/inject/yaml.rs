@@ -1,7 +1,7 @@
 //! Reads and writes YAML with the meaning that it has for kubectl.
 //!
 //! kubectl and Helm use go-yaml v2. `serde-saphyr` has options for its octal numbers and booleans, but still differs in
-//! keys such as `on`, in the precedence of a merge key, and in spellings such as `0X1F`, `1_0.5` and `oN`. Its serde
+//! keys such as `on`, in the precedence of a merge key, and in spellings such as `1_0.5` and `oN`. Its serde
 //! interface does not tell whether a scalar had quotes, so nothing can correct that afterwards. The crate therefore
 //! parses the syntax and writes the output, and only the values of the input are assigned here.
 

@@ -72,7 +72,8 @@ pub fn every_fault(cluster: &Cluster) {
 fn check_late_release(fixture: &LeaseFixture<'_>, successor: &Contender) {
     assert!(successor.replica.logged("stepped down").is_empty(), "the late release has deposed the successor");
 
-    fixture.replace(&json!({"holderIdentity": "", "leaseDurationSeconds": 1}));
+    // The record keeps its `renewTime`, or it would be blank, and the leader would refill it.
+    fixture.cluster.patch(&fixture.path(), &json!({"spec": {"holderIdentity": "", "leaseDurationSeconds": 1}}));
     assert_eq!(successor.replica.wait_for_message("stepped down", 1, LONG).text("reason"), "lost");
 }
 
