@@ -1,0 +1,2 @@
+// esbuild bundles the imported style sheets, which have no types.
+declare module "*.css";
