@@ -67,10 +67,10 @@ pub fn every_fault(cluster: &Cluster) {
     });
 }
 
-/// The late release of this client-go spares the successor's record. That of v0.34 to v0.37 clears it, which the test
-/// then imitates.
+/// Checks that client-go's late release leaves the successor's record unchanged. The test then clears the holder, as
+/// v0.34 to v0.37 do, and expects a step-down.
 fn check_late_release(fixture: &LeaseFixture<'_>, successor: &Contender) {
-    assert!(successor.replica.logged("stepped down").is_empty(), "the late release has deposed the successor");
+    assert!(successor.replica.logged("stepped down").is_empty(), "the late release has caused a step-down");
 
     // The record keeps its `renewTime`, or it would be blank, and the leader would refill it.
     fixture.cluster.patch(&fixture.path(), &json!({"spec": {"holderIdentity": "", "leaseDurationSeconds": 1}}));
