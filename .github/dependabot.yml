@@ -1,4 +1,3 @@
-# The Go modules are left out, because they pin the versions that the compatibility tests and benchmarks compare with.
 version: 2
 updates:
   - package-ecosystem: cargo
@@ -14,6 +13,13 @@ updates:
         versions: [">= 0.30"]
       - dependency-name: kube
         update-types: ["version-update:semver-major"]
+  - package-ecosystem: gomod
+    directories: [/benches/client-go, /tests/programs/etcd-client, /tests/programs/go-redsync, /tests/programs/proxy-app]
+    schedule: {interval: monthly}
+    cooldown: {default-days: 7}
+    groups:
+      go:
+        patterns: ["*"]
   - package-ecosystem: github-actions
     directory: /
     schedule: {interval: monthly}

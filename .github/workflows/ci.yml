@@ -33,18 +33,23 @@ jobs:
         run: rustup default 1.100 && rustup component add clippy rustfmt
       - name: Install Redis and ShellCheck
         run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends redis-server shellcheck
-      # The tests of the charts install Helm with it.
-      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+      # The tests of the charts build Helm with it.
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false
+      - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
         with:
           init-shell: none
       - name: Install Python, Node.js, Java and GCC
         run: .ci/languages "$RUNNER_TEMP/languages" >>"$GITHUB_PATH"
-      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      - uses: actions/cache@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: |
             ~/.cargo/registry
             ~/.cache/redleader/dependencies
-          key: quick-rust-1.100-${{ hashFiles('Cargo.lock', '.cargo/config.toml') }}
+            ~/.cache/redleader/kube
+          key: quick-rust-1.100-${{ hashFiles('Cargo.lock', '.cargo/config.toml', 'scripts/e2e/setup') }}
       - name: Run the checks, the everyday tests and the tests of the charts
         run: |
           cargo fetch --locked
@@ -63,11 +68,11 @@ jobs:
           # The compatibility tests build the last release from the history.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
         with:
           go-version: "1.27"
           cache: false
-      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+      - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
         with:
           init-shell: none
       - name: Install Python, Node.js, Java and GCC
@@ -116,6 +121,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: EmbarkStudios/cargo-deny-action@91bf2b620e09e18d6eb78b92e7861937469acedb # v2.0.17
+      - uses: EmbarkStudios/cargo-deny-action@bb119f768ea239e765aeaef5769558d4f21213aa # v2.1.5
         with:
           command: check advisories

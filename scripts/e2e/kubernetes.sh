@@ -3,7 +3,7 @@
 # KUBERNETES is `newest` (default) or `oldest`, the oldest version that the charts support.
 
 bin=${REDLEADER_KUBE:-$HOME/.cache/redleader/kube/bin}
-newest=v1.37.3
+newest=v1.37.4
 case ${KUBERNETES:-newest} in
 newest) kubernetes=$newest ;;
 oldest) kubernetes=v1.29.15 ;;

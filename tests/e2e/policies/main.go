@@ -8,9 +8,11 @@ import (
 	"github.com/cloudnativelabs/kube-router/v2/pkg/controllers/netpol"
 	"github.com/cloudnativelabs/kube-router/v2/pkg/healthcheck"
 	"github.com/cloudnativelabs/kube-router/v2/pkg/options"
+	"github.com/cloudnativelabs/kube-router/v2/pkg/svcip"
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 )
 
@@ -21,6 +23,13 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+// watched implements netpol.Informers.
+type watched struct{ pods, namespaces, policies cache.SharedIndexInformer }
+
+func (w watched) Pods() cache.SharedIndexInformer            { return w.pods }
+func (w watched) Namespaces() cache.SharedIndexInformer      { return w.namespaces }
+func (w watched) NetworkPolicies() cache.SharedIndexInformer { return w.policies }
+
 func main() {
 	flags := options.NewKubeRouterConfig()
 	flags.AddFlags(pflag.CommandLine)
@@ -29,9 +38,11 @@ func main() {
 
 	never := make(chan struct{})
 	watches := informers.NewSharedInformerFactory(client, 0)
-	pods := watches.Core().V1().Pods().Informer()
-	namespaces := watches.Core().V1().Namespaces().Informer()
-	policies := watches.Networking().V1().NetworkPolicies().Informer()
+	objects := watched{
+		pods:       watches.Core().V1().Pods().Informer(),
+		namespaces: watches.Core().V1().Namespaces().Informer(),
+		policies:   watches.Networking().V1().NetworkPolicies().Informer(),
+	}
 	watches.Start(never)
 	watches.WaitForCacheSync(never)
 
@@ -39,10 +50,8 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	firewall := must(netpol.NewNetworkPolicyController(client, flags, pods, policies, namespaces, &sync.Mutex{}, tables, sets))
-	must(pods.AddEventHandler(firewall.PodEventHandler))
-	must(namespaces.AddEventHandler(firewall.NamespaceEventHandler))
-	must(policies.AddEventHandler(firewall.NetworkPolicyEventHandler))
+	ranges := must(svcip.NewValidator(svcip.Config{ClusterIPCIDRs: flags.ClusterIPCIDRs, EnableIPv4: true}))
+	firewall := must(netpol.NewNetworkPolicyController(client, flags, objects, &sync.Mutex{}, nil, tables, sets, ranges, nil))
 
 	beats := make(chan *healthcheck.ControllerHeartbeat)
 	go firewall.Run(beats, never, &sync.WaitGroup{})

@@ -3,7 +3,7 @@ module redleader.dev/tests/programs/go-redsync
 go 1.27.0
 
 require (
-	github.com/go-redsync/redsync/v4 v4.18.1
+	github.com/go-redsync/redsync/v4 v4.18.2
 	github.com/redis/go-redis/v9 v9.24.1
 	golang.org/x/sys v0.51.0
 )
