@@ -353,12 +353,12 @@ impl HttpServer {
         let ttl = Duration::from_secs(8);
         let core_config = CoreConfig {
             identity: replica.identity.clone(),
-            lock_config: Arc::new(LockConfig {
-                backend: BackendKind::Redis,
-                nodes: nodes.to_vec(),
-                list: "".into(),
-                timing: Timing::new(&TimingConfig::with_ttl(ttl)).expect("the default timing is valid"),
-            }),
+            lock_config: Arc::new(LockConfig::new(
+                BackendKind::Redis,
+                nodes.to_vec(),
+                "".into(),
+                &Timing::new(&TimingConfig::with_ttl(ttl)).expect("the default timing is valid"),
+            )),
             guarded: false,
             app_grace: None,
             rank: 0,
@@ -370,6 +370,9 @@ impl HttpServer {
         let (requests, mut received) = redleader::internals::driver::Requests::alone(8);
         let endpoints = Endpoints {
             watch,
+            promisor: publisher.promisor(),
+            findings: Default::default(),
+            named_work: Default::default(),
             metrics,
             reporter,
             ttl,

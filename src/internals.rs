@@ -25,8 +25,8 @@ pub mod backend {
 
 pub mod driver {
     pub use crate::driver::launch::{Election, ElectionConfig};
+    pub use crate::driver::publisher::{Publisher, channel};
     pub use crate::driver::requests::Requests;
-    pub use crate::driver::watch::{Publisher, channel};
 }
 
 pub mod input {
@@ -41,8 +41,11 @@ pub mod input {
 
 pub mod metrics {
     pub use crate::metrics::publishing::Target;
-    pub use crate::metrics::work::WorkReport;
     pub use crate::metrics::{DEFINITIONS, Metrics};
+}
+
+pub mod named_work {
+    pub use crate::named_work::{NamedWork, WorkReport};
 }
 
 pub mod replica {

@@ -24,13 +24,13 @@ mod proxies;
 mod proxy;
 mod proxy_bodies;
 mod proxy_tcp;
+mod python_tasks;
 mod readyz;
 mod release;
 mod rounds;
 mod scripts;
 mod side;
 mod window;
-mod work;
 mod wrk;
 
 /// A benchmark: its name on the command line, and the function that measures it.
@@ -55,7 +55,7 @@ const PRINTED: [Part; 7] = [
     ("release", release::measure),
     ("release-detection", detection::measure),
     ("release-scripts", scripts::measure),
-    ("work", work::measure),
+    ("work", python_tasks::measure),
 ];
 
 fn main() {

@@ -24,13 +24,16 @@ const REQUEST: &[u8] = b"GET /readyz HTTP/1.1\r\nHost: 10.0.0.1:9797\r\nUser-Age
 pub(crate) fn run(directory: &Path) {
     let path = directory.join("readyz");
     let listener = bind_control(&ControlAddress::Path(path.clone())).unwrap();
-    let (_publisher, watch) = channel(leader());
+    let (publisher, watch) = channel(leader());
     let replica = Replica::parse("job", "pod-1").unwrap();
     let metrics = Metrics::new(&replica, &NODES.map(str::to_owned)).unwrap();
     let reporter = Reporter::new(replica);
     let ttl = Duration::from_secs(8);
     let endpoints = Endpoints {
         watch,
+        promisor: publisher.promisor(),
+        findings: Default::default(),
+        named_work: Default::default(),
         metrics,
         reporter,
         ttl,

@@ -2,8 +2,8 @@
 
 use super::watch::Watch;
 use crate::clock::{Moment, millis};
-use crate::replica::app_fault::AppFault;
-use crate::replica::replica_info::{Describe, Reachability, ReplicaInfo, priority_name};
+use crate::replica::app_findings::{AppFindings, SharedFindings};
+use crate::replica::replica_info::{Describe, ReplicaInfo, priority_name};
 use redleader_core::leadership::{Leadership, NoLeader, StandBack, State};
 use redleader_core::name::Identity;
 
@@ -12,19 +12,15 @@ use redleader_core::name::Identity;
 pub(super) struct Description {
     pub(super) profile: Profile,
     pub(super) watch: Watch,
+    /// The findings about the app, which only the binary has.
+    pub(super) findings: Option<SharedFindings>,
 }
 
 impl Describe for Description {
     fn describe(&self) -> ReplicaInfo {
         let (leadership, now) = self.watch.snapshot();
-        let findings = Findings {
-            stand_back: self.watch.stand_back(),
-            is_app_ready: self.watch.is_app_ready(),
-            app_fault: self.watch.app_fault(),
-            reachability: self.watch.reachability(),
-            unready: self.watch.unready(),
-        };
-        self.profile.row(&leadership, findings, now)
+        let app = self.findings.as_ref().map(SharedFindings::current).unwrap_or_default();
+        self.profile.row(&leadership, self.watch.stand_back(), &app, now)
     }
 }
 
@@ -38,20 +34,15 @@ pub(crate) struct Profile {
     pub(crate) started: Moment,
 }
 
-/// The state of a replica that its [`Leadership`] does not contain.
-#[derive(Debug)]
-pub(crate) struct Findings {
-    pub(crate) stand_back: Option<StandBack>,
-    pub(crate) is_app_ready: bool,
-    pub(crate) app_fault: Option<AppFault>,
-    pub(crate) reachability: Reachability,
-    pub(crate) unready: Option<String>,
-}
-
 impl Profile {
     /// Returns the replica's row in the list of replicas.
-    pub(crate) fn row(&self, leadership: &Leadership, findings: Findings, now: Moment) -> ReplicaInfo {
-        let Findings { stand_back, is_app_ready, app_fault, reachability, unready } = findings;
+    pub(crate) fn row(
+        &self,
+        leadership: &Leadership,
+        stand_back: Option<StandBack>,
+        app: &AppFindings,
+        now: Moment,
+    ) -> ReplicaInfo {
         let role = match leadership.belief(now) {
             Some(_) if leadership.is_leading(now) => State::Leader,
             Some(_) => State::SteppingDown,
@@ -66,12 +57,12 @@ impl Profile {
             zone: self.zone.as_deref().map(str::to_owned),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             uptime_ms: millis(now.since(self.started)),
-            ready: not_campaigning.is_none() && reachability.unfit.is_none() && is_app_ready,
+            ready: not_campaigning.is_none() && app.service.reachability.unfit.is_none() && app.detection.is_ready,
             revision: self.revision.as_deref().map(str::to_owned),
             not_campaigning,
-            app_fault,
-            reachability,
-            unready,
+            app_fault: app.fault().cloned(),
+            reachability: app.service.reachability.clone(),
+            unready: app.unready().map(str::to_owned),
         }
     }
 }

@@ -7,18 +7,21 @@ use std::time::Duration;
 use super::Driver;
 use super::description::{Description, Profile};
 use super::event_loop::NewElection;
+use super::guarded_work::Work;
 use super::handle::{LoopHandle, Wake};
 use super::log::Log;
 use super::observer::{Explain, Observer};
+use super::promisor::Promisor;
+use super::publisher;
 use super::requests::Requests;
-use super::watch::{self, Watch};
-use super::work::Work;
+use super::watch::Watch;
 use crate::backend::cas::CasNode;
 use crate::backend::redis::node::NodeSettings;
 #[cfg(feature = "program")]
 use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::backend::redis::script::{Scripts, fingerprint};
 use crate::clock::{self, Moment};
+use crate::replica::app_findings::SharedFindings;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::name::{HostFingerprint, Replica};
 use redleader_core::request::Request;
@@ -54,7 +57,7 @@ pub struct ElectionConfig {
 
 impl Election {
     /// Creates an election that has not started, with its watch and its request sender. Starts the event loop if
-    /// necessary.
+    /// necessary. The timeouts of `nodes` are replaced with the election's.
     ///
     /// # Errors
     /// Fails if a thread, timer or socket cannot be created.
@@ -65,7 +68,11 @@ impl Election {
         observer: Arc<dyn Observer>,
     ) -> io::Result<(Self, Watch, Requests)> {
         let names = nodes.iter().map(|node| node.url.name()).collect();
-        Ok(Self::on(LoopHandle::on(&nodes)?, replica, BackendKind::Redis, names, &nodes, config, observer))
+        let list = fingerprint(nodes.iter().map(|node| &node.url)).into();
+        let lock_config = LockConfig::new(BackendKind::Redis, names, list, &config.timing);
+
+        let nodes: Vec<NodeSettings> = nodes.into_iter().map(|node| node.timed(lock_config.timing())).collect();
+        Ok(Self::on(LoopHandle::on(&nodes)?, replica, lock_config, &nodes, config, observer))
     }
 
     /// Creates an election on the CAS backend called `name`. `connect` runs in the context of the event loop's runtime.
@@ -81,14 +88,16 @@ impl Election {
     ) -> io::Result<(Self, Watch, Requests)> {
         let handle = Arc::new(LoopHandle::start_thread(Vec::new())?);
         handle.client().attach(handle.enter(connect)?);
-        Ok(Self::on(handle, replica, BackendKind::Lease, vec![name], &[], config, observer))
+
+        let lock_config =
+            LockConfig::new(BackendKind::Lease, vec![name], fingerprint(std::iter::empty()).into(), &config.timing);
+        Ok(Self::on(handle, replica, lock_config, &[], config, observer))
     }
 
     fn on(
         handle: Arc<LoopHandle>,
         replica: Replica,
-        backend: BackendKind,
-        names: Vec<String>,
+        lock_config: LockConfig,
         nodes: &[NodeSettings],
         config: ElectionConfig,
         observer: Arc<dyn Observer>,
@@ -96,17 +105,15 @@ impl Election {
         let ElectionConfig { timing, guarded, app_grace, rank, seed, explain } = config;
         // Changes that depend only on time are published within a quarter of the TTL.
         let tick = timing.ttl() / 4;
-        let node_timeout = nodes.iter().map(|node| node.node_timeout).max().unwrap_or(timing.round_timeout());
+        let node_timeout = timing.round_timeout();
 
-        let list = fingerprint(nodes.iter().map(|node| &node.url)).into();
-        let lock_config = LockConfig { backend, nodes: names, list, timing };
         let (lock_config, nodes) = handle.share(lock_config, nodes);
-        let scripts = Scripts::with_list(&replica.lock, Arc::clone(&lock_config.list));
+        let scripts = Scripts::with_list(&replica.lock, Arc::clone(lock_config.list()));
 
         let identity = replica.identity.clone();
         let log = Log::new(replica, Arc::clone(&lock_config), Arc::clone(&handle.repeated), explain);
         let core_config = CoreConfig { identity: identity.clone(), lock_config, guarded, app_grace, rank, seed };
-        let (publisher, watch) = watch::channel(Core::new(core_config, clock::now()));
+        let (publisher, watch) = publisher::channel(Core::new(core_config, clock::now()));
         let driver = Box::new(Driver {
             publisher,
             believed_until: Moment::default(),
@@ -125,7 +132,7 @@ impl Election {
 
         let requests = Requests::new(handle.requests.clone(), &driver.id);
         let profile = Profile { identity, rank, zone: None, revision: None, started: clock::now() };
-        let description = Box::new(Description { profile, watch: watch.clone() });
+        let description = Box::new(Description { profile, watch: watch.clone(), findings: None });
         let new = NewElection { driver, description, scripts, nodes, handle: handle.clone() };
         (Self { new, handle, tick }, watch, requests)
     }
@@ -158,6 +165,17 @@ impl Election {
     /// Sets the revision that the replica reports to the leader and to `redleader replicas`.
     pub fn set_revision(&mut self, revision: Option<&str>) {
         self.new.description.profile.revision = revision.map(Box::from);
+    }
+
+    /// Sets the findings about the app that the replica reports to the leader and to `redleader replicas`.
+    pub fn set_findings(&mut self, findings: SharedFindings) {
+        self.new.description.findings = Some(findings);
+    }
+
+    /// Returns the handle with which the election's validity is promised to apps.
+    #[must_use]
+    pub fn promisor(&self) -> Promisor {
+        self.new.driver.publisher.promisor()
     }
 
     /// Drains the replica before its first lock check, so that it does not campaign.

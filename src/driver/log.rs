@@ -66,7 +66,7 @@ impl Log {
 
     /// Logs that a node has lost or regained its vote.
     fn node(&self, now: Moment, node: NodeIndex, mut decision: LogDecision) {
-        let name = &self.lock_config.nodes[node];
+        let name = &self.lock_config.nodes()[node];
         let error = self.votes[node].error;
         let kind = error.map(Kind::as_str);
         let reason = || error.map(|kind| self.reason_of(node, kind)).unwrap_or_default();
@@ -97,7 +97,7 @@ impl Log {
     }
 
     fn vote(&mut self, node: NodeIndex) -> &mut VoteLog {
-        self.votes.resize_with(self.lock_config.nodes.len(), VoteLog::default);
+        self.votes.resize_with(self.lock_config.nodes().len(), VoteLog::default);
         &mut self.votes[node]
     }
 
@@ -142,9 +142,9 @@ impl Log {
     }
 
     fn quarantine(&self, node: NodeIndex, left: Duration) {
-        let reason = if self.lock_config.timing.exceeds_quarantine(left) {
-            super::watch::LONG_TTL_LOST
-        } else if self.lock_config.timing.max_connection_age().is_some() {
+        let reason = if self.lock_config.timing().exceeds_quarantine(left) {
+            super::reason::LONG_TTL_LOST
+        } else if self.lock_config.timing().has_single_redis_node() {
             "new to this lock, restarted, promoted or restored, or its last leader did not release the lock: another \
              server may have had its address"
         } else {
@@ -152,7 +152,7 @@ impl Log {
         };
 
         let lock = &self.replica.lock;
-        let node = &self.lock_config.nodes[node];
+        let node = &self.lock_config.nodes()[node];
         info!(%lock, node, reason, elapsed_ms = 0, left_ms = millis(left), "node in quarantine");
     }
 
@@ -166,7 +166,7 @@ impl Log {
     /// Logs and returns the reason why a quorum is impossible.
     pub(super) fn refused(&self, unusable: &[(NodeIndex, Kind)]) -> String {
         let of_node = |(node, kind): &(NodeIndex, Kind)| {
-            format!("{}: {} ({})", self.lock_config.nodes[*node], kind.as_str(), (self.explain)(*kind))
+            format!("{}: {} ({})", self.lock_config.nodes()[*node], kind.as_str(), (self.explain)(*kind))
         };
         let reason = unusable.iter().map(of_node).collect::<Vec<_>>().join("; ");
         error!(lock = %self.replica.lock, reason, "refused");
@@ -176,7 +176,7 @@ impl Log {
     /// Logs an event. `valid_for` is the remaining validity of this replica's leadership.
     pub(super) fn event(&mut self, now: Moment, valid_for: Duration, event: &Event) {
         let Replica { lock, identity } = &self.replica;
-        let nodes = &self.lock_config.nodes;
+        let nodes = self.lock_config.nodes();
 
         match event {
             Event::Elected { token, at, deadline, gap } => {

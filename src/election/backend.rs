@@ -7,7 +7,7 @@ use super::timing::{Timing, TimingConfig};
 #[cfg(feature = "lease")]
 use crate::api_server::{Cluster, ClusterSettings, ConnectError, LeaseLock, lease};
 use crate::backend::redis::list::{Nodes, NodesError};
-use crate::backend::redis::node::NodeSettings;
+use crate::backend::redis::node::{NodeSettings, replication};
 use crate::driver::launch::{Election, ElectionConfig};
 use crate::driver::observer::Observer;
 use crate::driver::requests::Requests;
@@ -46,9 +46,7 @@ impl Backend {
         match wanted {
             Wanted::Redis(nodes) => {
                 let timing = Timing::new(&timing).map_err(ElectorError::Timing)?;
-                let nodes = nodes?.settings();
-                let timing = timing.on_redis_nodes(nodes.len());
-                Ok((Self::Redis(nodes.into_iter().map(|node| node.timed(&timing)).collect()), timing))
+                Ok((Self::Redis(nodes?.settings()), timing))
             }
             #[cfg(feature = "lease")]
             Wanted::Lease(settings) => Self::lease(lock, Cluster::new(settings), timing),
@@ -81,7 +79,7 @@ impl Backend {
 
     pub(super) fn allow_replicated_node(&mut self) {
         match self {
-            Self::Redis(nodes) => nodes.iter_mut().for_each(|node| node.url.may_be_replicated = true),
+            Self::Redis(nodes) => replication::allow(nodes),
             #[cfg(feature = "lease")]
             Self::Lease(_) => {}
         }

@@ -33,7 +33,7 @@ impl ElectorMetrics {
 
     pub(super) fn render(&self, watch: &crate::driver::watch::Watch) -> String {
         let (leadership, now) = watch.snapshot();
-        self.0.render(&leadership, now, watch.last_tick())
+        self.0.render(&leadership, &[], now, watch.last_tick())
     }
 
     pub(super) fn render_own(&self, watch: &crate::driver::watch::Watch) -> String {

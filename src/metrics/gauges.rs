@@ -5,6 +5,7 @@ use prometheus::{GaugeVec, Registry};
 use super::definition::{self, Definition, gauge};
 use crate::clock::Moment;
 use crate::clock::wall_clock;
+use crate::named_work::WorkStatus;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::leadership::{Leadership, NodeView, State};
 
@@ -73,6 +74,15 @@ impl Gauges {
         let lists_differ = leadership.list_mismatch || has_rival;
         self.set(definition::LIST_MISMATCH, lock, one_if(lists_differ));
         self.set(definition::QUARANTINE, lock, leadership.quarantine.as_secs_f64());
+    }
+
+    /// Sets the gauges of a piece of named work, which only a leader has.
+    pub(super) fn set_work(&mut self, lock: &str, status: &WorkStatus) {
+        let Some(silence) = status.silence else { return };
+        let labels = &[lock, &status.name];
+        self.set(definition::WORK_RUNNING, labels, one_if(status.is_running));
+        self.set(definition::WORK_SILENCE, labels, silence.as_secs_f64());
+        self.set(definition::WORK_STALLS_AFTER, labels, status.stalls_after.as_secs_f64());
     }
 
     pub(super) fn set_node(&mut self, node: &NodeView, backend: BackendKind, now: Moment) {

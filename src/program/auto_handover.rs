@@ -18,6 +18,7 @@ use crate::driver::watch::Watch;
 use crate::metrics::Metrics;
 use crate::program::app_health::AppMonitor;
 use crate::program::kubernetes::ServiceView;
+use crate::replica::app_findings::SharedFindings;
 use crate::util::backoff::sleep;
 use crate::util::random;
 use machine::{Handover, HandoverEvent, HandoverMachine, Holder, Report, Situation};
@@ -36,6 +37,7 @@ pub(crate) struct AutoHandover {
     pub(crate) monitor: Arc<AppMonitor>,
     pub(crate) service: Option<ServiceView>,
     pub(crate) watch: Watch,
+    pub(crate) findings: SharedFindings,
     pub(crate) requests: Requests,
     pub(crate) metrics: Metrics,
 }
@@ -120,9 +122,8 @@ impl AutoHandover {
             return;
         }
 
-        let Report { reachability, fault, unready, campaigns_last } = machine.report();
-        self.watch.set_reachability(reachability, fault);
-        self.watch.update_unready(|reasons| reasons.service = unready);
+        let Report { findings, campaigns_last } = machine.report();
+        self.findings.update(|app| app.service = findings);
         if let Some(is_last) = campaigns_last {
             self.monitor.campaign_last(is_last).await;
         }

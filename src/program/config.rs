@@ -22,7 +22,7 @@ mod target;
 #[cfg(test)]
 mod tests;
 mod value;
-mod work;
+mod wrapper;
 
 pub use self::commands::{
     CompletionsConfig, DemoConfig, DoctorConfig, DrainConfig, FenceConfig, InstallConfig, LabelLeaderConfig,

@@ -1,5 +1,10 @@
 //! Checks the defaults that depend on other values, and the warnings in the notes.
 
+use std::time::Duration;
+
+use redleader_core::backend_kind::BackendKind;
+use redleader_core::timing::{Timing, TimingConfig};
+
 use serde_json::{Value, json};
 
 use crate::compatibility::{MAIN, OWN, render};
@@ -222,15 +227,23 @@ fn a_null_secret_mounts_no_volume() {
 #[test]
 #[ignore = "needs Helm"]
 fn three_or_more_redis_pods_are_ready_late_enough_for_a_slow_service() {
-    // A quarantine and an extend interval take 10.8 s with the default TTL, and 15.2 s on a single Redis node.
-    for (values, seconds) in [
-        ("nodes.count=1", 16),
-        ("nodes.count=1,quarantine=20s", 32),
-        ("nodes.count=2", 11),
-        ("nodes.count=3", 11 + 12),
-        ("nodes.count=5,nodes.persistence.enabled=true", 11 + 12),
-        ("ttl=20s", 27 + 12),
+    let seconds = Duration::from_secs;
+    let default = TimingConfig::with_ttl(seconds(8));
+    let mut long_quarantine = default.clone();
+    long_quarantine.quarantine = Some(seconds(20));
+
+    for (values, config, nodes, routing) in [
+        ("nodes.count=1", &default, 1, 0),
+        ("nodes.count=1,quarantine=20s", &long_quarantine, 1, 0),
+        ("nodes.count=2", &default, 2, 0),
+        ("nodes.count=3", &default, 3, 12),
+        ("nodes.count=5,nodes.persistence.enabled=true", &default, 5, 12),
+        ("ttl=20s", &TimingConfig::with_ttl(seconds(20)), 3, 12),
     ] {
+        // A template cannot call the core, so this keeps its copy of the formula equal to the core's.
+        let timing = Timing::new(config).unwrap().on_backend(BackendKind::Redis, nodes);
+        let seconds = (timing.quarantine() + timing.extend_every()).as_millis().div_ceil(1000) + routing;
+
         let manifest = render(MAIN, &[APP, values]).unwrap();
         let probe = format!("tcpSocket: {{port: redis}} initialDelaySeconds: {seconds} ");
         assert!(manifest.contains(&probe), "{values}: {manifest}");

@@ -8,7 +8,8 @@ use clap::{Arg, Command, CommandFactory};
 use redleader::clock::Moment;
 use redleader::internals::cli::Cli;
 use redleader::internals::metrics::Target;
-use redleader::internals::metrics::{DEFINITIONS, Metrics, WorkReport};
+use redleader::internals::metrics::{DEFINITIONS, Metrics};
+use redleader::internals::named_work::{NamedWork, WorkReport};
 use redleader_core::event::StepDown;
 use redleader_core::leadership::{Belief, Holder, Leadership, NodeView, State, Vote};
 use redleader_core::name::{Owner, Replica};
@@ -148,11 +149,13 @@ fn types() -> BTreeMap<String, String> {
     metrics.publisher(Target::Label).pending(false);
     metrics.proxy().unwrap();
     let work = WorkReport { name: "job".to_owned(), stalls_after: Duration::from_secs(1), progress: None };
-    metrics.work().note(&work, now).unwrap();
+    let named_work = NamedWork::default();
+    named_work.note(&work, now).unwrap();
+    let work = named_work.statuses(&leadership, now);
     let holder = Some(Holder { owner: Owner::found("client-go"), token: None, until: now + Duration::from_secs(1) });
     let nodes = vec![NodeView { name: "lease default/job".to_owned(), ..leadership.nodes[0].clone() }];
     let standby = Leadership { belief: None, holder, nodes, ..leadership.clone() };
-    let text = metrics.render(&leadership, now, now) + &metrics.render(&standby, now, now);
+    let text = metrics.render(&leadership, &work, now, now) + &metrics.render(&standby, &[], now, now);
     let types = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
     types.map(|(name, kind)| (name.to_owned(), kind.to_owned())).collect()
 }

@@ -1,6 +1,6 @@
 //! The kind of backend that stores the lock.
 
-/// The kind of backend that stores the lock. It affects messages and waiting times, never safety.
+/// The kind of backend that stores the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum BackendKind {
     /// A quorum of Redis nodes.
@@ -26,5 +26,12 @@ impl BackendKind {
     #[must_use]
     pub fn of<'a>(nodes: impl IntoIterator<Item = &'a str>) -> Self {
         if nodes.into_iter().any(|node| node.starts_with(LEASE_PREFIX)) { Self::Lease } else { Self::Redis }
+    }
+
+    /// Returns true if a backend of this kind with `nodes` nodes is a single Redis node. No other node can outvote it,
+    /// so a failover or a move of its address needs rules of its own (rule 29).
+    #[must_use]
+    pub const fn is_single_redis_node(self, nodes: usize) -> bool {
+        matches!(self, Self::Redis) && nodes == 1
     }
 }

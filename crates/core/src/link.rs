@@ -61,6 +61,17 @@ pub struct Link<T> {
     actions: VecDeque<Action<T>>,
 }
 
+/// The relation of a new connection to the previous one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Connected {
+    /// It is the first one, follows a failure, or has reached another server.
+    Anew,
+    /// It replaces an idle or working connection to the same server.
+    Replacement,
+    /// It does so only because the previous one is too old to vote (rule 29).
+    Renewal,
+}
+
 /// An action that the caller must perform.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Action<T> {
@@ -139,12 +150,6 @@ impl<T: Clone> Link<T> {
         !self.max_ages.is_empty()
     }
 
-    /// Returns true if a new connection would be such a replacement, and not a reconnect after a failure.
-    #[must_use]
-    pub fn is_renewing(&self) -> bool {
-        self.renews_connections() && self.current().is_some()
-    }
-
     /// Sets a lock's live attempt or leadership. Acquires and extends of any other attempt are no longer written.
     pub fn set_live(&mut self, now: Moment, lock: LockIndex, attempt: Option<AttemptId>) {
         self.live.resize(self.live.len().max(lock + 1), 0);
@@ -180,9 +185,9 @@ impl<T: Clone> Link<T> {
         self.write_or_wait(now, pending);
     }
 
-    /// Handles a successful dial. Returns true if the connection merely replaces an idle or working one to the same
-    /// server.
-    pub fn handle_connected(&mut self, now: Moment, id: ConnectionId, peer: Peer) -> bool {
+    /// Handles a successful dial. Returns how the new connection relates to the previous one.
+    pub fn handle_connected(&mut self, now: Moment, id: ConnectionId, peer: Peer) -> Connected {
+        let is_renewal = self.renews_connections() && self.current().is_some();
         self.is_dialling = false;
         self.failure = None;
 
@@ -199,7 +204,7 @@ impl<T: Clone> Link<T> {
             Some(kind) => NodeEvent::Down { node, kind },
             None => NodeEvent::Up { node, run, replid, evicts },
         };
-        if !self.is_renewing() || self.last_event.as_ref() != Some(&event) {
+        if !is_renewal || self.last_event.as_ref() != Some(&event) {
             self.report(event);
         }
 
@@ -219,7 +224,13 @@ impl<T: Clone> Link<T> {
             self.write_or_wait(now, pending);
         }
 
-        closed_idle.or(refreshed) == Some(run)
+        if closed_idle.or(refreshed) != Some(run) {
+            Connected::Anew
+        } else if is_renewal {
+            Connected::Renewal
+        } else {
+            Connected::Replacement
+        }
     }
 
     /// Handles a failed dial, and fails the requests that waited for it.

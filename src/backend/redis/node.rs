@@ -32,7 +32,7 @@ use crate::backend::lock::{LockId, Locks};
 use crate::backend::redis::error::Failure;
 use crate::backend::redis::script::Scripts;
 use crate::clock::{self, Moment, millis};
-use redleader_core::link::{Action, Link, Peer};
+use redleader_core::link::{Action, Connected, Link, Peer};
 use redleader_core::reply::{Kind, NodeEvent, NodeIndex, Op, Outcome, Reply};
 
 use connection::{Connection, Incoming};
@@ -310,16 +310,19 @@ impl Node {
         let id = self.connections.last().map_or(0, |last| last.id + 1);
         let peer = Peer { run: server.run, replid: server.replid, evicts: server.evicts, unfit, trip: server.trip };
         self.connections.push(Connection::new(now, id, wire, server, self.settings.redial));
-        let is_renewal = self.link.is_renewing();
-        let is_routine = self.link.handle_connected(now, id, peer);
+        let connected = self.link.handle_connected(now, id, peer);
         self.has_new_connection = true;
 
         // Reconnect the subscription too, unless nothing has failed, and the server and its address are the same.
-        // Renewals may alternate between the addresses of one server, which is no reason to reconnect.
         self.reached.send_if_modified(|known| {
             let is_other_address = known.as_ref() != Some(&reached);
             *known = Some(reached);
-            !is_routine || (is_other_address && !is_renewal)
+            match connected {
+                Connected::Anew => true,
+                Connected::Replacement => is_other_address,
+                // Renewals may alternate between the addresses of one server, which is no reason to reconnect.
+                Connected::Renewal => false,
+            }
         });
         Ok(())
     }

@@ -84,7 +84,7 @@ impl Detector<'_> {
 
     fn publish(&self, assessment: Assessment, now: Moment) {
         self.monitor.set_readiness(assessment.readiness, assessment.finding, now);
-        self.monitor.watch.update_unready(|unready| assessment.unready_reason.apply(&mut unready.detection));
+        self.monitor.findings.update(|app| assessment.unready_reason.apply(&mut app.detection.unready));
     }
 
     /// Returns the presence according to the open ports and the pod's status.

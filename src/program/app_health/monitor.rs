@@ -14,6 +14,7 @@ use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::program::kubernetes::OwnPod;
 use crate::program::proxy::GateSwitch;
+use crate::replica::app_findings::SharedFindings;
 use redleader_core::reply::Token;
 
 /// A CMD that has failed a check, or has closed its ports.
@@ -35,6 +36,7 @@ pub(crate) struct AppMonitor {
     pub(super) command: watch::Sender<Option<Token>>,
     pub(super) gate: Option<Arc<GateSwitch>>,
     pub(super) watch: Watch,
+    pub(super) findings: SharedFindings,
     pub(super) pod: OwnPod,
     requests: Requests,
 }
@@ -48,6 +50,7 @@ impl AppMonitor {
         gate: Option<Arc<GateSwitch>>,
         watch: Watch,
         requests: Requests,
+        findings: SharedFindings,
         pod: OwnPod,
     ) -> Self {
         let machine = Mutex::new(HealthMachine::new(app.clone(), ready, clock::now()));
@@ -59,6 +62,7 @@ impl AppMonitor {
             command: watch::Sender::new(None),
             gate,
             watch,
+            findings,
             pod,
             requests,
         }
@@ -108,7 +112,7 @@ impl AppMonitor {
 
     /// Publishes the result of a detection, in this process and in the list of replicas.
     pub(super) fn set_readiness(&self, readiness: AppReadiness, finding: Finding, now: Moment) {
-        self.watch.set_app_ready(readiness == AppReadiness::Ready);
+        self.findings.update(|app| app.detection.is_ready = readiness == AppReadiness::Ready);
         self.condition.lock().unwrap_or_else(PoisonError::into_inner).update(readiness, finding, now);
     }
 
@@ -164,9 +168,7 @@ impl AppMonitor {
         let mut machine = self.machine();
         let actions = machine.handle(observation, replica);
 
-        self.watch.set_app_fault(machine.explanation(replica.now));
-        self.watch.set_spared_failure(machine.spared_failure());
-        self.watch.update_unready(|unready| unready.checks = machine.unready(replica));
+        self.findings.update(|app| app.checks = machine.findings(replica));
 
         if let (Some(gate), Some(token), Some(state)) = (&self.gate, replica.token, machine.app_state(replica.now)) {
             gate.set_app_state(token, state);

@@ -18,6 +18,7 @@ use crate::clock::{Moment, millis};
 use crate::program::app_health::readiness::{AppReadiness, Finding};
 use crate::program::kubernetes::{Exclusion, Publication};
 use crate::replica::app_fault::AppFault;
+use crate::replica::app_findings::ServiceFindings;
 use crate::replica::replica_info::{Reachability, ReplicaInfo};
 use input::AppEffect;
 pub(crate) use input::{Holder, Situation};
@@ -320,12 +321,8 @@ impl HandoverMachine {
         let reachability = self.reachability();
         let is_last = reachability.campaigns_last();
         let has_changed = std::mem::replace(&mut self.campaigns_last, is_last) != is_last;
-        Report {
-            reachability,
-            fault: self.fault(),
-            unready: self.unready(),
-            campaigns_last: has_changed.then_some(is_last),
-        }
+        let findings = ServiceFindings { reachability, fault: self.fault(), unready: self.unready() };
+        Report { findings, campaigns_last: has_changed.then_some(is_last) }
     }
 
     /// Returns this replica's findings for the list of replicas.

@@ -16,7 +16,7 @@ use crate::util::backoff::sleep;
 use redleader_core::reply::{Input, Kind, NodeEvent, NodeIndex, NodeRequest, Op, Operation, Outcome, Reply};
 
 /// The minimum interval between checks of whether the nodes would reject a new leader.
-const REJECTIONS_EVERY: Duration = Duration::from_secs(5);
+const CHECK_EVERY: Duration = Duration::from_secs(5);
 
 /// The round trips that an observation may need, each within the node timeout. A Redis node that has not cached the
 /// script, or denies EVALSHA, gets it again with EVAL.
@@ -29,10 +29,32 @@ pub(crate) struct LockReader {
     target: Target,
     round: u64,
     nodes: Vec<Node>,
-    /// The time and the per-node results of the last check for rejections.
-    rejections: Option<(Moment, Vec<Option<Kind>>)>,
-    /// The time and the result of the last check for Redis replicas.
-    is_replicated: Option<(Moment, bool)>,
+    /// The error with which each node would reject a new leader.
+    rejections: Vec<Cached<Option<Kind>>>,
+    /// True if the only node has Redis replicas.
+    is_replicated: Cached<bool>,
+}
+
+/// The result of a check that needs a connection of its own, and is therefore repeated only after [`CHECK_EVERY`].
+#[derive(Clone, Default)]
+struct Cached<T> {
+    result: T,
+    checked_at: Option<Moment>,
+}
+
+impl<T: Copy> Cached<T> {
+    /// Returns the result, after running `check` until `deadline` if that is due.
+    async fn get(&mut self, deadline: Moment, check: impl Future<Output = T>) -> T {
+        let now = clock::now();
+        if self.checked_at.is_some_and(|at| now.since(at) < CHECK_EVERY) {
+            return self.result;
+        }
+
+        // The last poll of `wait` may have no time left, and must not lose the known result.
+        self.result = timeout(deadline.since(now), check).await.unwrap_or(self.result);
+        self.checked_at = Some(now);
+        self.result
+    }
 }
 
 /// The client's state for one node.
@@ -58,7 +80,8 @@ impl LockReader {
             None => LockClient::start(target.nodes.iter().map(with_time_to_resend).collect(), &target.lock, false)?,
         };
         let nodes = vec![Node { is_dialled: target.lease.is_some(), ..Node::default() }; target.names().len()];
-        Ok(Self { client, inbox, round: 0, nodes, target, rejections: None, is_replicated: None })
+        let rejections = vec![Cached::default(); target.nodes.len()];
+        Ok(Self { client, inbox, round: 0, nodes, target, rejections, is_replicated: Cached::default() })
     }
 
     /// Queries all nodes, and waits for the slowest one, but not beyond `limit`.
@@ -93,7 +116,7 @@ impl LockReader {
         // This matters even while there is a leader, because no replica that starts now could succeed it.
         if replication::is_checked(&self.target.nodes)
             && seen.nodes[0].error.is_none()
-            && self.is_replicated(self.deadline(limit)).await
+            && self.is_replicated.get(self.deadline(limit), probe::is_replicated(&self.target.nodes[0])).await
         {
             seen.nodes[0].rejection = Some(Kind::Replicated);
         }
@@ -114,34 +137,11 @@ impl LockReader {
         limit.map_or(deadline, |limit| limit.min(deadline))
     }
 
-    /// Returns the error with which each node would reject a new leader, cached for [`REJECTIONS_EVERY`].
+    /// Returns the error with which each node would reject a new leader.
     async fn rejections(&mut self, deadline: Moment) -> Vec<Option<Kind>> {
-        let now = clock::now();
-        if let Some((_, rejections)) = self.rejections.as_ref().filter(|(at, _)| now.since(*at) < REJECTIONS_EVERY) {
-            return rejections.clone();
-        }
         let scripts = Scripts::new(&self.target.lock, self.target.nodes.iter().map(|node| &node.url));
-        let asked = self.target.nodes.iter().map(|node| timeout(deadline.since(now), probe::rejection(node, &scripts)));
-        let rejections: Vec<_> = join_all(asked).await.into_iter().map(Result::unwrap_or_default).collect();
-        self.rejections = Some((now, rejections.clone()));
-        rejections
-    }
-
-    /// Returns true if the only node has Redis replicas, cached for [`REJECTIONS_EVERY`].
-    async fn is_replicated(&mut self, deadline: Moment) -> bool {
-        let now = clock::now();
-        if let Some((at, is_replicated)) = self.is_replicated
-            && now.since(at) < REJECTIONS_EVERY
-        {
-            return is_replicated;
-        }
-
-        // The last poll of `wait` may have no time left, and must not lose the known reason.
-        let known = self.is_replicated.is_some_and(|(_, is_replicated)| is_replicated);
-        let asked = timeout(deadline.since(now), probe::is_replicated(&self.target.nodes[0]));
-        let is_replicated = asked.await.unwrap_or(known);
-        self.is_replicated = Some((now, is_replicated));
-        is_replicated
+        let checks = self.target.nodes.iter().zip(&mut self.rejections);
+        join_all(checks.map(|(node, cached)| cached.get(deadline, probe::rejection(node, &scripts)))).await
     }
 
     /// Handles the next input from the nodes. Returns false if none arrives before the deadline.

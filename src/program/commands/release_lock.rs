@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use crate::backend::redis::node::replication;
 use crate::driver::launch::ElectionConfig;
 use crate::program::commands::CommandOutput;
 use crate::program::commands::connect;
@@ -53,9 +54,7 @@ async fn release(
     dead_holder: DeadHolder,
 ) -> io::Result<CommandOutput> {
     // This election never campaigns, and a Redis replica may have attached since the dead wrapper started.
-    for node in &mut target.nodes {
-        node.url.may_be_replicated = true;
-    }
+    replication::allow(&mut target.nodes);
 
     let timing = target.timing.clone();
     // After one TTL the lock has expired anyway.

@@ -12,7 +12,7 @@ mod proxy;
 mod recovery;
 mod reporting;
 mod shutdown;
-mod work;
+mod wrapper;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,6 +31,7 @@ use crate::api_server::LeaseLock;
 use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::driver::launch::{Election, ElectionConfig};
 use crate::metrics::Metrics;
+use crate::named_work::NamedWork;
 use crate::program::app_health::{self, AppMonitor};
 use crate::program::auto_handover::{AutoHandover, Rules};
 use crate::program::commands::connect;
@@ -42,6 +43,7 @@ use crate::program::supervisor::{
     Inherited, Programs, StopSignals, Suspension, end_on_panic, is_job, kill_group_at_once, step_down_if_stalled,
     unblock_signals,
 };
+use crate::replica::app_findings::SharedFindings;
 use crate::util::random;
 use redleader_core::kind::Kind;
 use redleader_core::name::Replica;
@@ -73,11 +75,11 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     let signals = StopSignals::listen(&inherited, config.work.stop_signal, proxy.is_some())
         .map_err(|err| RunError::System("signals", err))?;
     log_started(&config, shutdown.stops_within);
-    let plan = shutdown.stop_plan.map(|stop_plan| work::plan(programs, &config, stop_plan, &listeners, inherited));
+    let plan = shutdown.stop_plan.map(|stop_plan| wrapper::plan(programs, &config, stop_plan, &listeners, inherited));
     let health = watch_app(&config, &endpoints, proxy.as_ref(), publishing.as_ref());
     let nodes = election.nodes();
     let auto_handover = start_auto_handover(&config, &endpoints, &nodes, &health, publishing.as_ref());
-    let (work, state) = work::wrapper(plan, &endpoints, proxy.as_ref(), health)?;
+    let (work, state) = wrapper::create(plan, &endpoints, proxy.as_ref(), health)?;
     handle_ctrl_z(&config, &inherited, &endpoints, shutdown.stops_within)?;
     let reporting = Reporting::start(publishing, &config, &endpoints);
     drop(runtime_context);
@@ -149,9 +151,15 @@ fn create_election(
         election.advertise(proxy.peer_address);
     }
 
+    let findings = SharedFindings::default();
+    election.set_findings(findings.clone());
+
     let reporter = Reporter::new(replica.clone()).with_child(!config.promises_validity());
     let endpoints = Endpoints {
         watch,
+        promisor: election.promisor(),
+        findings,
+        named_work: NamedWork::default(),
         metrics,
         reporter,
         ttl: target.timing.ttl(),
@@ -198,8 +206,9 @@ fn watch_app(
     let app = &config.watched_app;
     let ready = config.app_ready.as_ref();
     let pod = publishing.map(Publishing::own_pod).unwrap_or_default();
-    let Endpoints { watch, requests, .. } = endpoints;
-    let monitor = Arc::new(AppMonitor::new(app, ready, proxy.map(Proxy::gate), watch.clone(), requests.clone(), pod));
+    let gate = proxy.map(Proxy::gate);
+    let Endpoints { watch, requests, findings, .. } = endpoints.clone();
+    let monitor = Arc::new(AppMonitor::new(app, ready, gate, watch, requests, findings, pod));
     app_health::start(&monitor, app, ready);
     monitor
 }
@@ -219,6 +228,7 @@ fn start_auto_handover(
         monitor: Arc::clone(monitor),
         service: publishing.and_then(Publishing::service),
         watch: endpoints.watch.clone(),
+        findings: endpoints.findings.clone(),
         requests: endpoints.requests.clone(),
         metrics: endpoints.metrics.clone(),
     };

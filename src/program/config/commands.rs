@@ -314,9 +314,13 @@ impl FromArgs<DemoArgs> for DemoConfig {
         let ttl = errors.duration("--ttl", Some(&args.ttl));
         let timing = ttl.and_then(|ttl| errors.check_timing(Timing::new(&TimingConfig::with_ttl(ttl))));
 
-        let timing = timing?.on_redis_nodes(nodes.count());
-        let environment = environment?;
-        Some(Self { nodes: nodes.settings(&timing), timing, environment, plain: args.plain, output: output? })
+        Some(Self {
+            nodes: nodes.settings(),
+            timing: timing?,
+            environment: environment?,
+            plain: args.plain,
+            output: output?,
+        })
     }
 }
 

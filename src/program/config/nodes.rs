@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use crate::backend::redis::node::{NodeSettings, Password, TlsFileError, TlsFiles};
+use crate::backend::redis::node::{NodeSettings, Password, TlsFileError, TlsFiles, replication};
 use crate::backend::redis::url::{NodeUrl, Secret};
 use crate::backend::redis::url_list;
 use crate::input::{self, user_text};
@@ -12,7 +12,6 @@ use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
 use crate::program::config::value;
 use redleader_core::reply::quorum;
-use redleader_core::timing::Timing;
 
 const FLAG: &str = "--redis";
 const FILE_FLAG: &str = "--redis-file";
@@ -28,6 +27,7 @@ pub(super) struct NodeList {
     username: Option<String>,
     password: Password,
     tls: TlsFiles,
+    may_be_replicated: bool,
 }
 
 impl NodeList {
@@ -71,11 +71,9 @@ impl NodeList {
         }
 
         let may_be_replicated = errors.check("--allow-replicated-node", value::switch(&args.allow_replicated_node));
-        for url in &mut urls {
-            url.may_be_replicated = may_be_replicated.unwrap_or(false);
-        }
+        let may_be_replicated = may_be_replicated.unwrap_or(false);
 
-        Self { flag, urls, username: username.map(str::to_owned), password, tls }
+        Self { flag, urls, username: username.map(str::to_owned), password, tls, may_be_replicated }
     }
 
     /// Returns a warning if the number of nodes is even or less than three.
@@ -110,21 +108,21 @@ impl NodeList {
         if args.redis_file.as_ref().is_some_and(is_pipe) { Err(ValueError::ReadOnce) } else { Ok(environment) }
     }
 
-    /// Returns the number of nodes.
-    pub(super) const fn count(&self) -> usize {
-        self.urls.len()
-    }
-
     /// Returns the connection settings of every node.
-    pub(super) fn settings(&self, timing: &Timing) -> Vec<NodeSettings> {
-        let Self { flag: _, urls, username, password, tls } = self;
+    pub(super) fn settings(&self) -> Vec<NodeSettings> {
+        let Self { flag: _, urls, username, password, tls, may_be_replicated } = self;
         let settings = |url| NodeSettings {
             username: username.clone(),
             password: password.clone(),
             tls: tls.clone(),
             ..NodeSettings::new(url)
         };
-        urls.iter().map(|url| settings(url.clone()).timed(timing)).collect()
+
+        let mut nodes: Vec<NodeSettings> = urls.iter().cloned().map(settings).collect();
+        if *may_be_replicated {
+            replication::allow(&mut nodes);
+        }
+        nodes
     }
 }
 

@@ -12,7 +12,7 @@ use crate::program::config::error_list::{Checked, ConfigError, ConfigErrors, Fro
 use crate::program::config::kubernetes::{self, Pod};
 use crate::program::config::target::{Target, TargetParts};
 use crate::program::config::value::{self, Listen};
-use crate::program::config::work;
+use crate::program::config::wrapper;
 use crate::program::config::{app, checks, endpoints, priority, proxy, sidecar};
 use crate::program::http::ControlAddress;
 use crate::program::kubernetes::Settings;
@@ -101,7 +101,7 @@ impl Config {
             .map(|ready| checks::watched_app(args, ready, proxy.as_ref(), work.as_ref(), stop_timeout, &mut errors));
 
         let log = log(&args.log, &mut errors);
-        work::explain_misplaced_flags(&args.work, &mut errors);
+        wrapper::explain_misplaced_flags(&args.work, &mut errors);
 
         // A required value is `None` if it is invalid. `?` is used only here, so that all errors are reported at once.
         let build = || {

@@ -7,6 +7,7 @@ use crate::program::config::error::ValueError;
 use crate::program::config::error_list::ConfigErrors;
 use crate::program::config::nodes::NodeList;
 use crate::program::config::{kubernetes, lease, value};
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::name::LockName;
 use redleader_core::timing::{Timing, TimingConfig};
 
@@ -35,6 +36,14 @@ pub(super) struct TargetParts {
 }
 
 impl Target {
+    /// Creates the target with the timing and the timeouts that an election on this backend has.
+    pub(crate) fn new(lock: LockName, nodes: Vec<NodeSettings>, lease: Option<LeaseLock>, timing: &Timing) -> Self {
+        let backend = if lease.is_some() { BackendKind::Lease } else { BackendKind::Redis };
+        let timing = timing.on_backend(backend, nodes.len());
+        let nodes = nodes.into_iter().map(|node| node.timed(&timing)).collect();
+        Self { lock, nodes, lease, timing }
+    }
+
     /// Reads the target for a command other than `run`, adding a usage hint if no lock or backend is set.
     pub(super) fn read(args: &TargetArgs, errors: &mut ConfigErrors) -> TargetParts {
         if args.lock.is_none() && args.lease.is_none() && args.redis.redis.is_empty() && args.redis.redis_file.is_none()
@@ -64,10 +73,8 @@ impl Target {
         };
 
         let nodes = NodeList::read(&args.redis, !is_lease, errors);
-        let redis_nodes = if is_lease { 0 } else { nodes.count() };
-        let timing = timing(&args.timing, is_lease, errors).map(|timing| timing.on_redis_nodes(redis_nodes));
-        let target = lock.zip(timing);
-        let target = target.map(|(lock, timing)| Self { lock, nodes: nodes.settings(&timing), lease, timing });
+        let timing = timing(&args.timing, is_lease, errors);
+        let target = lock.zip(timing).map(|(lock, timing)| Self::new(lock, nodes.settings(), lease, &timing));
         TargetParts { target, nodes, cluster }
     }
 

@@ -14,19 +14,31 @@ use tracing::warn;
 use super::report::{Report, Reporter};
 use super::response::{json, line};
 use crate::clock::{Moment, millis};
+use crate::driver::promise::Source;
+use crate::driver::promisor::Promisor;
+use crate::driver::reason;
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::input::duration;
 use crate::metrics::Metrics;
+use crate::named_work::NamedWork;
 use crate::program::kubernetes::Routing;
 use crate::program::proxy::Status;
+use crate::replica::app_findings::SharedFindings;
 use redleader_core::leadership::Leadership;
+use redleader_core::promise::PromiseId;
 
 /// The state shared by all handlers.
 #[derive(Clone, Debug)]
 pub struct Endpoints {
     /// The replica's state and its view of the lock.
     pub watch: Watch,
+    /// The handle with which `/leader` promises a validity.
+    pub promisor: Promisor,
+    /// The findings about the app.
+    pub findings: SharedFindings,
+    /// The work that the app has named.
+    pub named_work: NamedWork,
     /// The metrics served on `/metrics`.
     pub metrics: Metrics,
     /// The identity of the replica and its lock, for reports.
@@ -48,6 +60,42 @@ impl Endpoints {
     pub(super) fn leadership(&self) -> (Arc<Leadership>, Moment) {
         self.watch.snapshot()
     }
+
+    /// Returns the replica's state and its cause in one line.
+    pub(super) fn reason(&self, leadership: &Leadership, now: Moment) -> String {
+        reason::describe(&self.watch, leadership, now, &self.findings.current())
+    }
+
+    /// Builds an informational report, which promises nothing.
+    pub(super) fn report(&self) -> Report {
+        let (leadership, now) = self.leadership();
+        self.report_of(&leadership, now)
+    }
+
+    /// Builds a report for an app. Its validity is at most `limit`, and is a promise (protocol rule 27), which the app
+    /// can withdraw if it has an `id`.
+    pub(super) fn promise(&self, id: Option<PromiseId>, limit: Duration) -> Report {
+        let source = if limit == Duration::MAX { Source::UnlimitedRequest } else { Source::LimitedRequest };
+        self.promise_by(source, id, limit)
+    }
+
+    /// Like [`Endpoints::promise`], with the source that a delayed step-down names.
+    pub(crate) fn promise_by(&self, source: Source, id: Option<PromiseId>, limit: Duration) -> Report {
+        let promised = if self.reporter.has_child() { Duration::ZERO } else { limit };
+        let (leadership, now) = self.promisor.promise(promised, source, id);
+
+        let report = self.report_of(&leadership, now);
+        let validity = leadership.valid_for(now).min(limit);
+        Report {
+            valid_for_ms: millis(validity),
+            valid_until_boot_ms: report.leading.then(|| (now + validity).as_millis()),
+            ..report
+        }
+    }
+
+    fn report_of(&self, leadership: &Leadership, now: Moment) -> Report {
+        Report { reason: self.reason(leadership, now), ..Report::of(&self.reporter, leadership, now) }
+    }
 }
 
 /// Returns a read-only route. Methods other than GET and HEAD get a 405.
@@ -57,7 +105,7 @@ pub(super) fn read(answer: fn(&Endpoints) -> Response) -> MethodRouter<Arc<Endpo
 
 /// Serves `/leader` on `--control`, for the CLI.
 pub(super) fn leader(endpoints: &Endpoints) -> Response {
-    json(&Report::current(&endpoints.reporter, &endpoints.watch))
+    json(&endpoints.report())
 }
 
 /// Returns the first value of a query parameter.

@@ -33,5 +33,5 @@ pub(super) async fn wait(endpoints: &Endpoints) -> Response {
     };
     while is_stepping_down() && watch.changed().await {}
     let (leadership, now) = endpoints.leadership();
-    line(StatusCode::OK, watch.reason(&leadership, now))
+    line(StatusCode::OK, endpoints.reason(&leadership, now))
 }

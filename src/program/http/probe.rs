@@ -14,20 +14,20 @@ use redleader_core::leadership::Leadership;
 /// Serves `/readyz`: 200 while this replica leads, and 503 otherwise.
 pub(super) fn ready(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
-    line(ok_if(leadership.is_leading(now)), endpoints.watch.reason(&leadership, now))
+    line(ok_if(leadership.is_leading(now)), endpoints.reason(&leadership, now))
 }
 
 /// Serves `/healthz`: 200 if a quorum was reachable within the last TTL, on leaders and standbys alike.
 pub(super) fn healthy(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
     let has_quorum = leadership.quorum_seen.is_some_and(|seen| now.since(seen) <= endpoints.ttl);
-    line(ok_if(has_quorum), endpoints.watch.reason(&leadership, now))
+    line(ok_if(has_quorum), endpoints.reason(&leadership, now))
 }
 
 /// Serves `/startupz`: 200 once a quorum has been reached.
 pub(super) fn started(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
-    line(ok_if(leadership.quorum_seen.is_some()), endpoints.watch.reason(&leadership, now))
+    line(ok_if(leadership.quorum_seen.is_some()), endpoints.reason(&leadership, now))
 }
 
 /// Serves `/livez`: 200 while the election loop is running. It ignores the backend, because restarting this replica
@@ -49,7 +49,7 @@ pub(super) fn live(endpoints: &Endpoints) -> Response {
 pub(super) fn routed(endpoints: &Endpoints) -> Response {
     let (leadership, now) = endpoints.leadership();
     let may_be_labelled = endpoints.routing.as_ref().is_some_and(Routing::may_be_labelled);
-    let reason = || endpoints.watch.reason(&leadership, now);
+    let reason = || endpoints.reason(&leadership, now);
 
     // A replica that is leaving or isolated needs no requests, whatever its label says.
     if endpoints.routing.is_none() && endpoints.proxy.is_some() && leadership.draining {

@@ -13,7 +13,6 @@ use futures_util::stream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::endpoints::Endpoints;
-use super::report::{Report, Reporter};
 use super::response::{line, respond};
 use crate::clock::BootTimer;
 use crate::driver::watch::Watch;
@@ -25,7 +24,7 @@ pub(super) const MAX_STREAMS: usize = 64;
 /// The interval of keep-alive comments on an idle stream, which detect closed connections.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
-pub(super) fn answer(endpoints: &Endpoints, validity: Duration, streams: &Arc<Semaphore>) -> Response {
+pub(super) fn answer(endpoints: Arc<Endpoints>, validity: Duration, streams: &Arc<Semaphore>) -> Response {
     let Ok(permit) = Arc::clone(streams).try_acquire_owned() else {
         return line(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -33,7 +32,7 @@ pub(super) fn answer(endpoints: &Endpoints, validity: Duration, streams: &Arc<Se
         );
     };
 
-    let feed = match Feed::new(endpoints.watch.clone(), endpoints.reporter.clone(), validity, permit) {
+    let feed = match Feed::new(endpoints, validity, permit) {
         Ok(feed) => feed,
         Err(error) => return line(StatusCode::SERVICE_UNAVAILABLE, format_args!("cannot start a timer: {error}")),
     };
@@ -50,7 +49,7 @@ pub(super) fn answer(endpoints: &Endpoints, validity: Duration, streams: &Arc<Se
 
 struct Feed {
     watch: Watch,
-    reporter: Reporter,
+    endpoints: Arc<Endpoints>,
     /// The maximum validity that an event may promise.
     validity: Duration,
     timer: BootTimer,
@@ -59,8 +58,9 @@ struct Feed {
 }
 
 impl Feed {
-    fn new(watch: Watch, reporter: Reporter, validity: Duration, permit: OwnedSemaphorePermit) -> io::Result<Self> {
-        Ok(Self { watch, reporter, validity, timer: BootTimer::new()?, started: false, _permit: permit })
+    fn new(endpoints: Arc<Endpoints>, validity: Duration, permit: OwnedSemaphorePermit) -> io::Result<Self> {
+        let watch = endpoints.watch.clone();
+        Ok(Self { watch, endpoints, validity, timer: BootTimer::new()?, started: false, _permit: permit })
     }
 
     /// Waits for the next event. Returns `None` when the election has ended.
@@ -80,7 +80,7 @@ impl Feed {
     }
 
     fn event(&self) -> String {
-        let report = Report::promised(None, &self.reporter, &self.watch, self.validity);
+        let report = self.endpoints.promise(None, self.validity);
         format!("data: {}\n", Lines::json(&report))
     }
 }

@@ -14,8 +14,8 @@ use super::report::HolderKind;
 use super::serve::{Limits, serve_on, serve_within};
 use super::*;
 use crate::clock;
+use crate::driver::publisher::{Publisher, channel};
 use crate::driver::requests::{Requests, Taken};
-use crate::driver::watch::{Publisher, channel};
 use crate::metrics::Metrics;
 use redleader_core::event::StepDown;
 use redleader_core::leadership::{Belief, Holder, Leadership, State as Phase, Vote};
@@ -62,6 +62,9 @@ impl Server {
         let reporter = Reporter::new(replica);
         let router = router(Endpoints {
             watch,
+            promisor: publisher.promisor(),
+            findings: Default::default(),
+            named_work: Default::default(),
             metrics,
             reporter,
             ttl,

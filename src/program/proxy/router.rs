@@ -33,6 +33,7 @@ use crate::clock::{self, Moment};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::metrics::proxy::ProxyMetrics;
+use crate::replica::app_findings::SharedFindings;
 use redleader_core::name::Replica;
 use redleader_core::reply::Token;
 
@@ -56,6 +57,8 @@ pub(crate) struct Context {
     pub accept_for: Duration,
     /// The election's state.
     pub watch: Watch,
+    /// The findings about the app, which explain a rejection.
+    pub findings: SharedFindings,
     /// The channel to the election.
     pub requests: Requests,
     /// The proxy's metrics.
@@ -167,7 +170,7 @@ impl Router {
 
     fn no_leader(&self, port: Port, remark: &str) -> Failure {
         // A replica that has stepped down because of its app may be the only one.
-        let fault = self.context.watch.app_fault().map(|fault| format!("; {fault}")).unwrap_or_default();
+        let fault = self.context.findings.current().fault().map(|fault| format!("; {fault}")).unwrap_or_default();
         Failure::new(Cause::NoLeader, port.listen_address(), format!("no replica leads{remark}{fault}"))
     }
 

@@ -235,13 +235,13 @@ fn answer_to_inquiry(router: &Router) -> Answer {
         Ok(token) => return Answer::Yes(token),
         Err(err) => rejection(router, &err, None),
     };
-    Answer::No(rejection.with_fields(router.context.watch.app_fault()))
+    Answer::No(rejection.with_fields(router.context.findings.current().fault().cloned()))
 }
 
 /// Explains why the gate has provided no connection to `app`.
 fn rejection(router: &Router, err: &GateError, app: Option<SocketAddr>) -> Rejection {
     if matches!(err, GateError::NotLeading) {
-        return Rejection::not_leading(router.context.watch.app_fault());
+        return Rejection::not_leading(router.context.findings.current().fault().cloned());
     }
     let reason = match err.hold_reason() {
         HoldReason::AppStarting => Reason::AppStarting,

@@ -99,7 +99,8 @@ Gated pods keep theirs with the proxy, so that two pods are not Ready together.
 
 {{/*
 Returns the seconds after its start until a bundled Redis node can vote (SPECIFICATION.md, rules 2, 9 and 29). Its
-quarantine begins when the leader's next extend reaches it, and is 1.5 times as long if it is the only node.
+quarantine begins when the leader's next extend reaches it, and is longer if it is the only node. A test compares the
+result with the binary's timing.
 */}}
 {{- define "redleader.internal.secondsToVote" -}}
   {{- $timing := include "redleader.internal.timing" . | fromJson -}}

@@ -35,7 +35,7 @@ impl Core {
 
         // A single node's address may have just returned to a server with an old marker. A new replica cannot have seen
         // that change, so it takes an abandoned leadership as the sign of one (rule 29).
-        let is_first_on_single_node = last_answered.is_none() && timing.max_connection_age().is_some();
+        let is_first_on_single_node = last_answered.is_none() && timing.has_single_redis_node();
         let may_have_moved = is_first_on_single_node && !is_damaged && shows_abandoned_leadership(answer);
         if may_have_moved {
             tracker.distrust_until(reply.received + quarantine);

@@ -47,12 +47,12 @@ impl Harness {
     fn with_app(nodes: usize, guarded: bool, config: &TimingConfig, app_grace: Option<Duration>) -> Self {
         let setting = CoreConfig {
             identity: Identity::parse("me").unwrap(),
-            lock_config: Arc::new(LockConfig {
-                backend: BackendKind::Redis,
-                nodes: (0..nodes).map(|node| format!("n{node}:1")).collect(),
-                list: "a,b,c".into(),
-                timing: Timing::new(config).unwrap(),
-            }),
+            lock_config: Arc::new(LockConfig::new(
+                BackendKind::Redis,
+                (0..nodes).map(|node| format!("n{node}:1")).collect(),
+                "a,b,c".into(),
+                &Timing::new(config).unwrap(),
+            )),
             guarded,
             app_grace,
             rank: 0,

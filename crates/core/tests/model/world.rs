@@ -154,12 +154,12 @@ impl Case {
             node.mutant = self.mutant;
             Arc::new(node)
         };
-        let lock_config = Arc::new(LockConfig {
-            backend: BackendKind::Redis,
-            nodes: (0..NODES).map(|node| node.to_string()).collect(),
-            list: LIST.into(),
-            timing: self.timing.clone(),
-        });
+        let lock_config = Arc::new(LockConfig::new(
+            BackendKind::Redis,
+            (0..NODES).map(|node| node.to_string()).collect(),
+            LIST.into(),
+            &self.timing,
+        ));
         let candidate = |slot: usize| {
             let core_config = CoreConfig {
                 identity: Identity::parse(["a", "b"][slot]).unwrap(),

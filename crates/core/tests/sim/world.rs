@@ -409,24 +409,21 @@ impl World {
         let timing = self.profile.timing(&mut self.fault_rng, self.mutant == Some(Mutant::OwnQuarantine));
         let timing = self.scripted.clone().unwrap_or(timing);
         let mut list = self.profile.lists[self.fault_rng.index(self.profile.lists.len())].clone();
-        let timing = timing.on_redis_nodes(list.len());
         let rotation = self.fault_rng.index(list.len());
         list.rotate_left(rotation);
         let mut sorted = list.clone();
         sorted.sort_unstable();
         let list_text = sorted.iter().map(|server| format!("{server:08x}")).collect::<Vec<_>>().join(",");
+        let names = list.iter().map(|server| format!("s{server}:1")).collect();
+        let lock_config = Arc::new(LockConfig::new(BackendKind::Redis, names, list_text.as_str().into(), &timing));
+        let timing = lock_config.timing().clone();
 
         let candidate = &mut self.candidates[slot];
         candidate.generation += 1;
         let now = Moment::from_micros(candidate.clock.read(self.now));
         let core_config = CoreConfig {
             identity: identity(if self.profile.has_shared_identity && slot == 1 { 0 } else { slot }),
-            lock_config: Arc::new(LockConfig {
-                backend: BackendKind::Redis,
-                nodes: list.iter().map(|server| format!("s{server}:1")).collect(),
-                list: list_text.as_str().into(),
-                timing: timing.clone(),
-            }),
+            lock_config: Arc::clone(&lock_config),
             guarded: candidate.is_guarded,
             app_grace: candidate.is_guarded.then(|| timing.ttl()).or(self.app_grace),
             rank: self.profile.ranks[slot % self.profile.ranks.len()],

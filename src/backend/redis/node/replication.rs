@@ -7,6 +7,7 @@
 use super::handshake::Server;
 use super::settings::NodeSettings;
 use crate::backend::redis::error::Failure;
+use redleader_core::backend_kind::BackendKind;
 use redleader_core::reply::{Kind, RunId};
 
 /// The state of the check for one node. All elections of a process on that node share it.
@@ -52,5 +53,12 @@ impl ReplicationCheck {
 
 /// Returns true if an election on these nodes needs the check.
 pub(crate) fn is_checked(nodes: &[NodeSettings]) -> bool {
-    matches!(nodes, [node] if !node.url.may_be_replicated)
+    BackendKind::Redis.is_single_redis_node(nodes.len()) && !nodes[0].url.may_be_replicated
+}
+
+/// Turns the check off for an election on these nodes.
+pub(crate) fn allow(nodes: &mut [NodeSettings]) {
+    for node in nodes {
+        node.url.may_be_replicated = true;
+    }
 }

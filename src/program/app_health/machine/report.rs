@@ -5,6 +5,7 @@ use super::{HealthMachine, Phase, ReplicaState};
 use crate::clock::Moment;
 use crate::program::proxy::{AppState, Startup};
 use crate::replica::app_fault::AppFault;
+use crate::replica::app_findings::CheckFindings;
 
 impl HealthMachine {
     /// Returns the state for the gate, or `None` if the gate has no use for one.
@@ -61,8 +62,18 @@ impl HealthMachine {
         Some(AppFault { cause: text, failures: earlier.count, advice: Some(advice), is_starting })
     }
 
+    /// Returns the findings for the reports on this replica.
+    pub(crate) fn findings(&self, replica: ReplicaState) -> CheckFindings {
+        CheckFindings {
+            fault: self.explanation(replica.now),
+            // Every ordinary termination can have this failure, so it is neither a fault nor a reason to be unready.
+            spared_failure: self.campaign.spared_fault().map(ToString::to_string),
+            unready: self.unready(replica),
+        }
+    }
+
     /// Returns the cause of a present failure. An ordinary start or shutdown is none.
-    pub(crate) fn unready(&self, replica: ReplicaState) -> Option<String> {
+    pub(super) fn unready(&self, replica: ReplicaState) -> Option<String> {
         if replica.is_ending {
             return None;
         }
@@ -73,12 +84,6 @@ impl HealthMachine {
 
         let fault = self.explanation(replica.now)?;
         (!fault.is_starting || fault.failures > 0).then_some(fault.cause)
-    }
-
-    /// Returns the failure of the health check of a leader that keeps its lock because it drains. Every ordinary
-    /// termination can have one, so it is neither an app fault nor a reason to be unready.
-    pub(crate) fn spared_failure(&self) -> Option<String> {
-        self.campaign.spared_fault().map(ToString::to_string)
     }
 
     /// Returns the state of a CMD whose checks have no result yet. Without the proxy, nothing else shows that.

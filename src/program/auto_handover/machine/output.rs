@@ -2,7 +2,7 @@
 
 use crate::metrics::HandoverCause;
 use crate::replica::app_fault::AppFault;
-use crate::replica::replica_info::Reachability;
+use crate::replica::app_findings::ServiceFindings;
 use redleader_core::name::Identity;
 
 /// The reason for a handover.
@@ -37,13 +37,9 @@ pub(crate) struct Handover {
 }
 
 /// The findings about the replica's Service.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Report {
-    pub(crate) reachability: Reachability,
-    /// The reason why this leader is unreachable, or why this standby is suspect.
-    pub(crate) fault: Option<AppFault>,
-    /// The reason why this leader gets no traffic, or this standby would get none, if that is certain.
-    pub(crate) unready: Option<String>,
+    pub(crate) findings: ServiceFindings,
     /// The order of campaigning, if it has changed since the last report.
     pub(crate) campaigns_last: Option<bool>,
 }

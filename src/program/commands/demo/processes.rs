@@ -80,7 +80,7 @@ impl Processes {
         let lock = LockName::parse(&lock).expect("the generated name is valid");
         Ok(Self {
             program: std::env::current_exe().map_err(DemoError::io("cannot find this binary"))?,
-            target: Target { lock, nodes: config.nodes.clone(), lease: None, timing: config.timing.clone() },
+            target: Target::new(lock, config.nodes.clone(), None, &config.timing),
             environment: config.environment.clone(),
             all: Vec::new(),
             app: super::load::start_app().map_err(DemoError::io("cannot start a web server"))?,
@@ -137,9 +137,10 @@ impl Processes {
         let settings = |url: &String| {
             let url = NodeUrl::parse(url).expect("the generated URL is valid");
             let password = Password::Value(server.password.clone());
-            NodeSettings { password, ..NodeSettings::new(url) }.timed(&self.target.timing)
+            NodeSettings { password, ..NodeSettings::new(url) }
         };
-        self.target.nodes = urls.iter().map(settings).collect();
+        let nodes = urls.iter().map(settings).collect();
+        self.target = Target::new(self.target.lock.clone(), nodes, None, &self.target.timing);
 
         self.environment.set("REDLEADER_REDIS", urls.join(","));
         self.environment.set("REDLEADER_REDIS_PASSWORD", server.password.expose());

@@ -96,7 +96,7 @@ fn timing(timing: &Timing) -> Vec<(&'static str, String)> {
 
     let configured = Short(timing.configured_quarantine());
     let mut restart = format!("quarantine {configured} >= ttl {ttl} x (1 + {margin}) = {}", Short(minimum));
-    if timing.max_connection_age().is_some() {
+    if timing.has_single_redis_node() {
         restart = format!("{restart}; {} on one Redis node", Short(timing.quarantine()));
     }
 

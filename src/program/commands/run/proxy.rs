@@ -46,6 +46,7 @@ pub(super) fn start(
         hold: times.hold,
         accept_for: times.accept_for,
         watch: endpoints.watch.clone(),
+        findings: endpoints.findings.clone(),
         requests: endpoints.requests.clone(),
         metrics: status.metrics.clone(),
     };

@@ -14,9 +14,7 @@ pub(super) struct Reporting {
 impl Reporting {
     /// Starts the leadership file's task. Must be called inside a tokio runtime.
     pub(super) fn start(publishing: Option<Publishing>, config: &Config, endpoints: &Endpoints) -> Self {
-        let Endpoints { watch, metrics, reporter, .. } = endpoints;
-        let start_file = |path| LeadershipFile::start(path, watch.clone(), reporter.clone(), metrics.clone());
-        let file = config.leadership_file.clone().map(start_file);
+        let file = config.leadership_file.clone().map(|path| LeadershipFile::start(path, endpoints.clone()));
         Self { publishing, file }
     }
 

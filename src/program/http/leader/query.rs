@@ -9,7 +9,7 @@ use axum::http::Uri;
 use thiserror::Error;
 
 use crate::input::duration::{self, DurationError};
-use crate::metrics::work::WorkReport;
+use crate::named_work::WorkReport;
 use crate::program::http::endpoints::parameter;
 use redleader_core::promise::PromiseId;
 use redleader_core::reply::Token;

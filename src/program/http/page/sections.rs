@@ -11,7 +11,7 @@ use crate::clock::Moment;
 use crate::driver::description::not_campaigning;
 use crate::driver::history::Change;
 use crate::metrics::proxy::{Outcome, ProxyMetrics};
-use crate::metrics::work::WorkStatus;
+use crate::named_work::WorkStatus;
 use crate::program::http::endpoints::Endpoints;
 use crate::program::http::report::stamp;
 use crate::program::output::lines::{MAX_BYTES, line};
@@ -35,7 +35,7 @@ impl<'a> Sections<'a> {
     }
 
     pub(super) fn render(&self) -> String {
-        let app = self.endpoints.watch.app_fault().map(|fault| app(&fault)).unwrap_or_default();
+        let app = self.endpoints.findings.current().fault().map(app).unwrap_or_default();
         let proxy = self.endpoints.proxy.as_ref().map(|status| proxy(&status.metrics)).unwrap_or_default();
         [self.leader(), self.replica(), app, self.backend(), self.work(), proxy, self.history()].join("\n")
     }
@@ -94,7 +94,8 @@ impl<'a> Sections<'a> {
     fn replica(&self) -> String {
         let leadership = &self.leadership;
         let watch = &self.endpoints.watch;
-        let unready = watch.unready();
+        let findings = self.endpoints.findings.current();
+        let unready = findings.unready();
 
         let may_campaign = not_campaigning(leadership, watch.stand_back(), self.now).is_none();
         let can_win = may_campaign && self.reaches_quorum() && self.voters() >= leadership.quorum;
@@ -105,7 +106,7 @@ impl<'a> Sections<'a> {
             (None, _) => badge("warn", "Standby, not ready to take over"),
         };
 
-        let mut reason = watch.reason(leadership, self.now);
+        let mut reason = self.endpoints.reason(leadership, self.now);
         if let Some(unready) = unready
             && !reason.contains(&unready)
         {
@@ -160,7 +161,7 @@ impl<'a> Sections<'a> {
 
     /// Renders the work that the app has named, if there is any.
     fn work(&self) -> String {
-        let statuses = self.endpoints.metrics.work().statuses(&self.leadership, self.now);
+        let statuses = self.endpoints.named_work.statuses(&self.leadership, self.now);
         if statuses.is_empty() {
             return String::new();
         }

@@ -75,7 +75,7 @@ impl Wrapper {
 
                 // The job's interval is longer than --keep-for, so waiting that long does not pile up processes.
                 let limit = limit.max(self.plan.work.once.keep_for.unwrap_or_default());
-                let is_single_node = leadership.backend() == BackendKind::Redis && leadership.nodes.len() == 1;
+                let is_single_node = leadership.backend().is_single_redis_node(leadership.nodes.len());
                 let quarantines = if is_single_node { MIN_SINGLE_NODE_QUARANTINES } else { MIN_QUARANTINES };
                 let at = *unavailable_since.get_or_insert(now) + limit.max(leadership.quarantine * quarantines);
                 if at <= now {

@@ -84,12 +84,12 @@ impl Election {
     pub(super) fn new(config: &Config, backend: Backend, identity: Identity, rank: u8, seed: u64, now: Moment) -> Self {
         let timing = &config.target.timing;
         let is_on_lease = backend == Backend::Lease;
-        let lock_config = Arc::new(LockConfig {
-            backend: if is_on_lease { BackendKind::Lease } else { BackendKind::Redis },
-            nodes: config.target.names(),
-            list: NODE_LIST.into(),
-            timing: timing.clone(),
-        });
+        let lock_config = Arc::new(LockConfig::new(
+            if is_on_lease { BackendKind::Lease } else { BackendKind::Redis },
+            config.target.names(),
+            NODE_LIST.into(),
+            &timing,
+        ));
 
         let app_grace = config.app_ready.as_ref().map(|ready| ready.grace);
         let mut core = Core::new(CoreConfig { identity, lock_config, guarded: false, app_grace, rank, seed }, now);

@@ -13,8 +13,7 @@ use super::setup::{APP_PORT, Mode, Setup};
 use crate::api_server::failure::Failure;
 use crate::backend::redis::node::subscription::listing::Listing;
 use crate::clock::Moment;
-use crate::driver::description::{Findings, Profile};
-use crate::driver::unready::Unready;
+use crate::driver::description::Profile;
 use crate::program::app_health::AppReady;
 use crate::program::app_health::assessment::{Inputs, assess};
 use crate::program::app_health::cause::CheckFault;
@@ -30,6 +29,7 @@ use crate::program::kubernetes::AppContainer;
 use crate::program::kubernetes::last_reply::LastReply;
 use crate::program::kubernetes::membership_tracker::{Answers, MembershipTracker};
 use crate::program::kubernetes::pod::Pod;
+use crate::replica::app_findings::AppFindings;
 use crate::replica::replica_info::ReplicaInfo;
 use redleader_core::api_code::Code;
 use redleader_core::name::Identity;
@@ -72,8 +72,7 @@ pub(super) struct Sidecar {
     tracker: Option<MembershipTracker>,
     /// The time at which the GET in flight fails. The task of the handovers waits for it.
     get_fails_at: Option<Moment>,
-    report: Report,
-    unready: Unready,
+    findings: AppFindings,
 }
 
 impl Sidecar {
@@ -105,8 +104,7 @@ impl Sidecar {
             handovers: Rules::of(config).map(|rules| HandoverMachine::new(Rules { revision, ..rules })),
             tracker: config.kubernetes.as_ref().and_then(MembershipTracker::of),
             get_fails_at: None,
-            report: Report::default(),
-            unready: Unready::default(),
+            findings: AppFindings::default(),
             ready,
         }
     }
@@ -119,7 +117,7 @@ impl Sidecar {
 
     /// Returns the reason behind the gauge `redleader_unready`.
     pub(super) fn unready(&self) -> Option<String> {
-        self.unready.reason()
+        self.findings.unready().map(str::to_owned)
     }
 
     /// Returns the result of the kubelet's probe of `/routez` or `/readyz`.
@@ -131,14 +129,8 @@ impl Sidecar {
 
     /// Returns the row that a leader gets in its listing.
     pub(super) fn row(&self, now: Moment) -> ReplicaInfo {
-        let findings = Findings {
-            stand_back: self.election.stand_back(now),
-            is_app_ready: self.condition.readiness == AppReadiness::Ready,
-            app_fault: self.health.explanation(now).or_else(|| self.report.fault.clone()),
-            reachability: self.report.reachability.clone(),
-            unready: self.unready(),
-        };
-        ReplicaInfo::parse(&self.profile.row(&self.election.leadership, findings, now).to_string()).unwrap()
+        let row = self.profile.row(&self.election.leadership, self.election.stand_back(now), &self.findings, now);
+        ReplicaInfo::parse(&row.to_string()).unwrap()
     }
 
     /// Runs the publisher, the watch, the health check and app detection, if they are due.
@@ -197,7 +189,7 @@ impl Sidecar {
     fn apply(&mut self, observation: Observation, now: Moment) {
         let replica = self.replica_state(now);
         let actions = self.health.handle(observation, replica);
-        self.unready.checks = self.health.unready(replica);
+        self.findings.checks = self.health.findings(replica);
 
         for action in actions {
             if let Action::Request(request) = action {
@@ -235,7 +227,8 @@ impl Sidecar {
             self.apply(Observation::DetectedUnready(is_unready), now);
         }
         self.condition.update(assessment.readiness, assessment.finding, now);
-        assessment.unready_reason.apply(&mut self.unready.detection);
+        self.findings.detection.is_ready = assessment.readiness == AppReadiness::Ready;
+        assessment.unready_reason.apply(&mut self.findings.detection.unready);
     }
 
     fn probe(&mut self, facts: &PodFacts, runs_probes: bool, now: Moment) -> Option<ProbeResult> {
@@ -301,9 +294,9 @@ impl Sidecar {
         let handover = if machine.begin_listing() { machine.decide(list().as_ref()) } else { None };
 
         machine.take_events();
-        self.report = machine.report();
-        self.unready.service.clone_from(&self.report.unready);
-        if let Some(is_last) = self.report.campaigns_last {
+        let Report { findings, campaigns_last } = machine.report();
+        self.findings.service = findings;
+        if let Some(is_last) = campaigns_last {
             self.apply(Observation::CampaignsLast(is_last), now);
         }
         handover

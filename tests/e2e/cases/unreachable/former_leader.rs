@@ -84,12 +84,12 @@ fn reset(placed: &mut Placed<'_>) {
 
 pub fn in_stalls(cluster: &Cluster) {
     let setups: [(&str, &[&str]); 4] = [
-        ("readme", &[GATED]),
+        ("gated", &[GATED]),
         ("gate", &[GATE]),
         ("lease", &[GATED, "rolloutHandover=false", LEASE]),
         ("open", &[GATED, NO_POLICY]),
     ];
-    let setups = sample("former-stalls in mode gate, on a Lease and without the policy", setups, |it| it.0 == "readme");
+    let setups = sample("former-stalls in mode gate, on a Lease and without the policy", setups, |it| it.0 == "gated");
     let mut all = install_all(cluster, "stall", &setups);
 
     let seconds = scale().pick(10, 30);
@@ -161,7 +161,7 @@ fn partition(placed: &Placed<'_>) -> Firewall {
 }
 
 pub fn node_lost(cluster: &Cluster) {
-    let mut all = install_all(cluster, "lost", &[("readme", &[GATED]), ("gate", &[GATE])]);
+    let mut all = install_all(cluster, "lost", &[("gated", &[GATED]), ("gate", &[GATE])]);
     in_parallel(&mut all, reset);
     let callers = Vec::from_iter(all.iter().map(start_calls));
 

@@ -16,7 +16,7 @@ use crate::program::proxy::Proxy;
 use crate::program::supervisor::{Containment, Inherited, Plan, Programs, StopPlan, WorkState, Wrapper};
 
 /// Creates the wrapper, if there is a plan, and the state that it shares. Must be called inside a tokio runtime.
-pub(super) fn wrapper(
+pub(super) fn create(
     plan: Option<Plan>,
     endpoints: &Endpoints,
     proxy: Option<&Proxy>,

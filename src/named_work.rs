@@ -1,13 +1,11 @@
 //! The work that the app has named, and its progress. Nothing here affects the election.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use thiserror::Error;
 
-use super::definition;
-use super::gauges::{Gauges, one_if};
 use crate::clock::Moment;
 use redleader_core::leadership::Leadership;
 
@@ -17,9 +15,9 @@ const MAX_NAMES: usize = 32;
 const RUNS_FOR: Duration = Duration::from_secs(5);
 
 /// The names that the app has reported. A standby keeps them too, so that it notices an app that is already frozen at
-/// its election.
-#[derive(Debug, Default)]
-pub struct NamedWork(Mutex<BTreeMap<String, Entry>>);
+/// its election. All clones share the names.
+#[derive(Clone, Debug, Default)]
+pub struct NamedWork(Arc<Mutex<BTreeMap<String, Entry>>>);
 
 #[derive(Debug)]
 struct Entry {
@@ -42,7 +40,7 @@ pub struct WorkReport {
 
 /// The state of one piece of work at one moment.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct WorkStatus {
+pub struct WorkStatus {
     pub(crate) name: String,
     pub(crate) is_running: bool,
     /// The time without progress in this leadership, or `None` unless this replica leads.
@@ -79,7 +77,8 @@ impl NamedWork {
     }
 
     /// Returns the state of each piece of work, sorted by name.
-    pub(crate) fn statuses(&self, leadership: &Leadership, now: Moment) -> Vec<WorkStatus> {
+    #[must_use]
+    pub fn statuses(&self, leadership: &Leadership, now: Moment) -> Vec<WorkStatus> {
         let belief = leadership.belief(now).filter(|_| leadership.is_leading(now));
         let status = |(name, entry): (&String, &Entry)| WorkStatus {
             name: name.clone(),
@@ -90,18 +89,47 @@ impl NamedWork {
         self.entries().iter().map(status).collect()
     }
 
-    /// Sets the gauges, which only a leader has.
-    pub(super) fn set_gauges(&self, gauges: &mut Gauges, lock: &str, leadership: &Leadership, now: Moment) {
-        for status in self.statuses(leadership, now) {
-            let Some(silence) = status.silence else { continue };
-            let labels = &[lock, &status.name];
-            gauges.set(definition::WORK_RUNNING, labels, one_if(status.is_running));
-            gauges.set(definition::WORK_SILENCE, labels, silence.as_secs_f64());
-            gauges.set(definition::WORK_STALLS_AFTER, labels, status.stalls_after.as_secs_f64());
-        }
-    }
-
     fn entries(&self) -> MutexGuard<'_, BTreeMap<String, Entry>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock;
+    use redleader_core::leadership::{Belief, Vote};
+
+    fn report(name: &str, progress: Option<Duration>) -> WorkReport {
+        WorkReport { name: name.to_owned(), stalls_after: Duration::from_secs(60), progress }
+    }
+
+    #[test]
+    fn silence_counts_from_the_last_progress_or_the_election() {
+        let secs = Duration::from_secs;
+        let start = clock::now() + secs(1000);
+        let work = NamedWork::default();
+        let silence = |elected: u64, now: u64| {
+            let since = start + secs(elected);
+            let deadline = start + secs(now + 1);
+            let belief =
+                Belief { token: 1, since, work_until: deadline, deadline, extended_at: since, stepping_down: None };
+            let leadership = Leadership { belief: Some(belief), ..Leadership::standby(&[], Vote::Unknown) };
+            let status = work.statuses(&leadership, start + secs(now)).remove(0);
+            (status.silence.unwrap().as_secs(), status.is_running)
+        };
+
+        work.note(&report("relay", None), start + secs(10)).unwrap();
+        assert_eq!(silence(0, 14), (4, true));
+        assert_eq!(silence(0, 15), (5, false));
+        assert_eq!(silence(12, 15), (3, false));
+
+        work.note(&report("relay", Some(secs(2))), start + secs(20)).unwrap();
+        assert_eq!(silence(0, 21), (3, true));
+
+        // Neither a restarted process nor an older report moves the last progress.
+        work.note(&report("relay", None), start + secs(30)).unwrap();
+        work.note(&report("relay", Some(Duration::MAX)), start + secs(30)).unwrap();
+        assert_eq!(silence(0, 31), (13, true));
     }
 }

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::clock::alarm::Alarm;
+use crate::driver::guarded_work::Work;
 use crate::driver::handle::Wake;
 use crate::driver::watch::Watch;
-use crate::driver::work::Work;
 use redleader_core::event::StepDown;
 use redleader_core::reply::Token;
 use redleader_core::request::{Readiness, Request};

@@ -1,0 +1,72 @@
+//! The findings of the components that observe a replica's app. They are only reported, and never affect the election.
+//!
+//! `/readyz`, the metrics, the status page, the proxy's errors and the list of replicas all show the same ones.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::app_fault::AppFault;
+use super::replica_info::Reachability;
+
+/// The latest findings of each component.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AppFindings {
+    pub(crate) checks: CheckFindings,
+    pub(crate) detection: DetectionFindings,
+    pub(crate) service: ServiceFindings,
+}
+
+/// The findings of the configured checks, and of the proxied ports.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CheckFindings {
+    pub(crate) fault: Option<AppFault>,
+    /// The failure of the health check, if this leader keeps its lock only because it drains.
+    pub(crate) spared_failure: Option<String>,
+    pub(crate) unready: Option<String>,
+}
+
+/// The findings of `--app-detect`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DetectionFindings {
+    /// True if the app could serve at once after a handover to this replica.
+    pub(crate) is_ready: bool,
+    pub(crate) unready: Option<String>,
+}
+
+/// The findings of `--kube-service-selector`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ServiceFindings {
+    pub(crate) reachability: Reachability,
+    /// The reason why this leader is unreachable, or why this standby is suspect.
+    pub(crate) fault: Option<AppFault>,
+    /// The reason why this leader gets no traffic, or this standby would get none, if that is certain.
+    pub(crate) unready: Option<String>,
+}
+
+impl AppFindings {
+    /// Returns the reason why the app does not serve, if one is known.
+    pub(crate) fn fault(&self) -> Option<&AppFault> {
+        self.checks.fault.as_ref().or(self.service.fault.as_ref())
+    }
+
+    /// Returns the reason why the app does not serve, or would not after an election. A state that is unknown or
+    /// intended, such as a wrapper's standby, a drain or a cooldown, is no reason.
+    pub(crate) fn unready(&self) -> Option<&str> {
+        // The most specific reason comes first, because a failing app also takes its pod out of the Service.
+        self.checks.unready.as_deref().or(self.detection.unready.as_deref()).or(self.service.unready.as_deref())
+    }
+}
+
+/// The findings of one replica, which its threads share. It is cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct SharedFindings(Arc<Mutex<Arc<AppFindings>>>);
+
+impl SharedFindings {
+    /// Returns a snapshot, so that no reader keeps the election's thread waiting.
+    pub(crate) fn current(&self) -> Arc<AppFindings> {
+        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(crate) fn update(&self, change: impl FnOnce(&mut AppFindings)) {
+        change(Arc::make_mut(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)));
+    }
+}
