@@ -15,6 +15,7 @@ help:
 	@echo "               SOAK=short keeps CI's rounds and durations"
 	@echo "make charts    Regenerate the alert rules, dashboards, schemas and rendered manifests; needs Helm"
 	@echo "make release   Build the release artifacts for amd64 and arm64 in dist/; REGISTRY=ghcr.io/owner names the image"
+	@echo "               ARCHITECTURES=amd64 leaves out arm64, for a host without that Rust target"
 	@echo "make arm64     Test the arm64 binary from dist/ under QEMU"
 	@echo "make bench     Run the benchmarks and update benches/RESULTS.md; PART=crowd only prints one"
 	@echo "make profile   Show the instructions per function for a round of extends and for /readyz"

@@ -35,7 +35,7 @@ jobs:
       - name: Install Python, Node.js, Java and GCC
         run: .ci/languages "$RUNNER_TEMP/languages" >>"$GITHUB_PATH"
       - name: Install Rust
-        run: rustup default 1.100
+        run: rustup default 1.100 && rustup target add aarch64-unknown-linux-gnu
       - uses: azure/setup-helm@9bc31f4ebc9c6b171d7bfbaa5d006ae7abdb4310 # v5.0.1
       - uses: sigstore/cosign-installer@881c63bd87e38389154debd8331404ce7ca8a3ab # v4.1.4
       - name: Check that the tag matches the version

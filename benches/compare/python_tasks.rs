@@ -20,6 +20,7 @@ use test_support::{
 };
 
 const TITLE: &str = "Handover of a Python task";
+const OPTIONS: &str = r#"{"fast_handover": true, "stalls_after": 600}"#;
 /// The forms of a task in `idle.py`.
 const FORMS: [&str; 2] = ["thread", "coroutine"];
 const IDLE_TIME: Duration = Duration::from_secs(60);
@@ -29,7 +30,6 @@ struct Version {
     name: &'static str,
     sidecar: PathBuf,
     client: PathBuf,
-    options: &'static str,
 }
 
 struct Sidecar {
@@ -53,9 +53,8 @@ struct Contender {
 pub fn measure() -> Text {
     let Some([this, last]) = binaries() else { return not_measured(TITLE) };
     let Some(sources) = Released::newest().sources() else { return not_measured(TITLE) };
-    let options = r#"{"fast_handover": true, "stalls_after": 600}"#;
-    let this = Version { name: "this build", sidecar: this, client: installed(), options };
-    let last = Version { name: "last release", sidecar: last, client: sources.join("clients/python"), options: "{}" };
+    let this = Version { name: "this build", sidecar: this, client: installed() };
+    let last = Version { name: "last release", sidecar: last, client: sources.join("clients/python") };
 
     let servers = Servers::of(Flavour::Redis70, 3);
     let database = Postgres::start();
@@ -140,7 +139,7 @@ impl Contender {
             let options = ReplicaOptions::new(&lock, identity, &servers.urls()).binary(version.sidecar.clone());
             let replica = options.args(["--control", &control.address()]).start();
 
-            let mut command = idle_program(form, version.options);
+            let mut command = idle_program(form, OPTIONS);
             command.env("PYTHONPATH", &version.client).env("REDLEADER_URL", format!("http://{}", replica.address()));
             Pod { app: Process::start(&name, command), sidecar: Some(Sidecar { replica, control }) }
         });

@@ -11,14 +11,13 @@ name=redleader-$version
 
 # Build with the minimum supported Rust version, so that each release verifies it.
 rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
-# The arm64 binary needs the sources of the standard library. This is the newest version that conda-forge's mirrors have.
-arm64_rust=1.96.0
+declare -A target_of=([amd64]=x86_64-unknown-linux-gnu [arm64]=aarch64-unknown-linux-gnu)
 auditable=$(sed -n 's/^RUN .* cargo-auditable@//p' Dockerfile)
 cyclonedx=0.5.10
+# These are the newest builds on conda-forge.
 qemu=10.2.2
 syft=1.44.0
 tools=${REDLEADER_CACHE:-$HOME/.cache/redleader}/release
-arm64_toolchain=$tools/rust-$arm64_rust
 emulator=$tools/qemu-$qemu
 scanner=$tools/syft-$syft
 export PATH=$tools/auditable-$auditable/bin:$tools/cyclonedx-$cyclonedx/bin:$PATH:/usr/sbin:/sbin
@@ -61,13 +60,28 @@ cargo_plugin() {
     [ -x "$tools/$1-$2/bin/cargo-$1" ] || cargo install --quiet --locked --debug --root "$tools/$1-$2" "cargo-$1@$2"
 }
 
+# Sets `architectures` from ARCHITECTURES, and checks that Rust can build them.
+choose_architectures() {
+    local target=${target_of[arm64]}
+    case ${ARCHITECTURES:-amd64,arm64} in
+    amd64) architectures=(amd64) ;;
+    amd64,arm64)
+        architectures=(amd64 arm64)
+        [ -d "$(rustc --print target-libdir --target "$target")" ] ||
+            die "Rust lacks the target for arm64: run rustup target add $target," \
+                "or build only amd64 with make release ARCHITECTURES=amd64"
+        ;;
+    *) die "ARCHITECTURES is $ARCHITECTURES, but has to be amd64,arm64 or amd64" ;;
+    esac
+}
+
 release_tools() {
     [ "$(uname -m)" = x86_64 ] || die "a release is built on an amd64 host, for both architectures"
     [[ $(rustc --version) = "rustc $rust."* ]] || die "a release is built with Rust $rust: run rustup override set $rust"
-    from_debian cc=build-essential buildah=buildah jq=jq update-ca-certificates=ca-certificates \
-        aarch64-linux-gnu-gcc=crossbuild-essential-arm64 pip3=python3-pip
-    # The C compilers and libraries are the host's.
-    from_conda "$arm64_toolchain" --no-deps {rust-std-x86_64-unknown-linux-gnu,rust-src,rust}="$arm64_rust"
+    choose_architectures
+
+    from_debian cc=build-essential buildah=buildah jq=jq update-ca-certificates=ca-certificates
+    [[ ${architectures[*]} != *arm64* ]] || from_debian aarch64-linux-gnu-gcc=crossbuild-essential-arm64
     cargo_plugin auditable "$auditable"
     cargo_plugin cyclonedx "$cyclonedx"
 }

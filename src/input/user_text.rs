@@ -76,7 +76,7 @@ pub(crate) fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
 
 /// Splits a comma-separated list. Allows one trailing comma, which template loops often leave.
 pub(crate) fn items(text: &str) -> impl Iterator<Item = &str> {
-    text.strip_suffix(',').unwrap_or(text).split(',').map(trim)
+    text.trim_suffix(',').split(',').map(trim)
 }
 
 /// Splits a command like a shell, with quoting but without expansion. Returns `None` if a quote is not closed.

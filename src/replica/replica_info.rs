@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     /// The row of a standby about which nothing else is known.
-    const ROW: &str = "a\tstandby\tmedium\t\t0.16.0\t5\t\t\t\t\t\t\tfalse\t\t\t\tfalse\t\t";
+    const ROW: &str = "a\tstandby\tmedium\t\t0.17.0\t5\t\t\t\t\t\t\tfalse\t\t\t\tfalse\t\t";
 
     fn standby() -> ReplicaInfo {
         ReplicaInfo::parse(ROW).unwrap()
@@ -202,7 +202,7 @@ mod tests {
             ..standby()
         };
         let row =
-            "a\tstandby\tmedium\t\t0.16.0\t5\t\tdown\t0\tfalse\t\tdown\tfalse\t7d9\tgone\t0\ttrue\tclosed\tnode-1";
+            "a\tstandby\tmedium\t\t0.17.0\t5\t\tdown\t0\tfalse\t\tdown\tfalse\t7d9\tgone\t0\ttrue\tclosed\tnode-1";
         assert_eq!(replica.to_string(), row);
         assert_eq!(ReplicaInfo::parse(row), Some(replica));
     }

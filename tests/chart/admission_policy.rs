@@ -69,7 +69,7 @@ fn restricted_accounts(objects: &[Value]) -> &str {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_release_has_the_policy_exactly_if_its_role_may_patch_pods() {
     for chart in [MAIN, OWN] {
         for (values, patches) in [
@@ -94,7 +94,7 @@ fn a_release_has_the_policy_exactly_if_its_role_may_patch_pods() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_release_with_only_redis_nodes_has_neither_role_nor_policy() {
     const NO_APP: &str = "app.image=,app.port=null";
 
@@ -111,7 +111,7 @@ fn a_release_with_only_redis_nodes_has_neither_role_nor_policy() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn opting_out_leaves_the_role_and_nothing_cluster_scoped() {
     for chart in [MAIN, OWN] {
         let objects = objects(chart, &[DISABLED]);
@@ -122,7 +122,7 @@ fn opting_out_leaves_the_role_and_nothing_cluster_scoped() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_shared_service_account_needs_a_choice_only_if_it_may_patch_pods() {
     for chart in [MAIN, OWN] {
         for (shared, reason) in SHARED {
@@ -140,7 +140,7 @@ fn a_shared_service_account_needs_a_choice_only_if_it_may_patch_pods() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn kubernetes_1_29_needs_the_opt_out_only_if_the_role_may_patch_pods() {
     const OLDEST: &[&str] = &["--kube-version=1.29.9"];
 
@@ -158,7 +158,7 @@ fn kubernetes_1_29_needs_the_opt_out_only_if_the_role_may_patch_pods() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_the_librarys_own_role_marks_the_account() {
     const BY_NAME: &str = r#"request.userInfo.username == "system:serviceaccount:shop:web""#;
     const MARK: &str = "limited-by:redleader-shop.web";
@@ -175,7 +175,7 @@ fn only_the_librarys_own_role_marks_the_account() {
 
 /// An uninstall deletes no hooks. Flux and Kustomize post-renderers reject two objects of one name, even in hooks.
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn cluster_scoped_objects_have_unique_names_and_no_hook_stays() {
     for chart in [MAIN, OWN] {
         let mut names = BTreeSet::new();
@@ -195,7 +195,7 @@ fn cluster_scoped_objects_have_unique_names_and_no_hook_stays() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_the_sidecar_of_the_example_chart_has_the_permission() {
     let chart = example_chart();
     let objects = parse(&render_lines(chart.path().to_str().unwrap(), &["-n", "shop"]).unwrap());

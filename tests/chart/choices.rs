@@ -16,7 +16,7 @@ fn accepted(chart: &str, values: &[&str]) -> String {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn an_app_that_could_keep_its_clients_needs_an_answer_about_the_proxy() {
     let words = ["proxy.enabled must be set", "proxy.enabled=true", "proxy.enabled=false", "proxy.protocol=tcp"];
     let with_udp = "app.ports[0].name=dns,app.ports[0].port=53,app.ports[0].protocol=UDP";
@@ -32,7 +32,7 @@ fn an_app_that_could_keep_its_clients_needs_an_answer_about_the_proxy() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn other_apps_need_no_answer_and_get_no_proxy() {
     for chart in [MAIN, OWN] {
         for values in [
@@ -50,7 +50,7 @@ fn other_apps_need_no_answer_and_get_no_proxy() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_the_main_chart_has_a_default_mode() {
     assert!(render(MAIN, &["mode="]).unwrap().contains("redleader.dev/mode: label"));
 
@@ -61,7 +61,7 @@ fn only_the_main_chart_has_a_default_mode() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_port_is_tcp_only_if_the_user_says_so() {
     for chart in [MAIN, OWN] {
         for values in ["app.ports[0].appProtocol=null", "app.ports[0].appProtocol=grpc", "proxy.protocol=tcp"] {
@@ -80,7 +80,7 @@ fn a_port_is_tcp_only_if_the_user_says_so() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_route_to_an_http_port_needs_a_choice_of_the_forwarded_header() {
     const VARIABLE: &str = "REDLEADER_PROXY_FORWARDED_FOR";
     let in_env = format!("extraEnv[0].name={VARIABLE},extraEnv[0].value=keep");
@@ -106,7 +106,7 @@ fn a_route_to_an_http_port_needs_a_choice_of_the_forwarded_header() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_example_chart_has_the_proxy_and_its_service_uses_the_ports_name() {
     let chart = example_chart();
     let render = |value: &str| render_with(chart.path().to_str().unwrap(), &[format!("--set={value}")]).unwrap();
@@ -116,18 +116,4 @@ fn the_example_chart_has_the_proxy_and_its_service_uses_the_ports_name() {
         assert!(manifest.contains(expected), "no {expected} in {manifest}");
     }
     assert!(render("redleader.proxy.protocol=tcp,redleader.proxy.port=8000").contains("tcp:8000=8080"));
-}
-
-/// `--reuse-values` replaces the chart's defaults with those of 0.16.0, which lack the newer keys.
-#[test]
-#[ignore = "needs Helm"]
-fn reused_defaults_of_the_last_release_render_the_same() {
-    const WITHOUT_NEWER_KEYS: &str = "proxy.port=null,proxy.forwardedFor=null,proxy.appAddress=null";
-
-    for chart in [MAIN, OWN] {
-        for proxy in ["proxy.enabled=false", PROXY] {
-            let old = [proxy, "admissionPolicy.enabled=false,redis.addresses={a}"];
-            assert_eq!(accepted(chart, &[&old[..], &[WITHOUT_NEWER_KEYS]].concat()), accepted(chart, &old));
-        }
-    }
 }

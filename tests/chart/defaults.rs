@@ -18,7 +18,7 @@ pub(crate) fn notes(values: &Value) -> String {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_the_default_redis_image_names_docker_hub() {
     for (value, image) in [
         (APP, "docker.io/valkey/valkey:"),
@@ -32,7 +32,7 @@ fn only_the_default_redis_image_names_docker_hub() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_deletion_cost_follows_the_role_label_unless_it_is_set() {
     for chart in [MAIN, OWN] {
         for (values, is_on) in [
@@ -48,7 +48,7 @@ fn the_deletion_cost_follows_the_role_label_unless_it_is_set() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_image_tag_changes_nothing_but_the_image() {
     const REDIS: &str = "redis.addresses={a}";
     for feature in [
@@ -64,7 +64,7 @@ fn the_image_tag_changes_nothing_but_the_image() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn zero_and_false_are_rendered() {
     assert!(!render(MAIN, &[APP]).unwrap().contains("revisionHistoryLimit"));
     for (value, expected) in [
@@ -85,7 +85,7 @@ fn zero_and_false_are_rendered() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_warn_of_timers_that_tolerate_less_than_the_defaults() {
     let lease = |grace| json!({"lease": {"enabled": true}, "redis": {"addresses": []}, "grace": grace});
     for values in [json!({}), json!({"ttl": "5s"}), json!({"ttl": "6s", "grace": "1s"}), lease("")] {
@@ -98,7 +98,7 @@ fn the_notes_warn_of_timers_that_tolerate_less_than_the_defaults() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_warn_of_a_lock_name_that_the_kubelet_does_not_expand() {
     let env = json!([{"name": "POD_NAMESPACE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}}]);
     let lock = "$(POD_NAMESPACE)/job";
@@ -114,7 +114,7 @@ fn the_notes_warn_of_a_lock_name_that_the_kubelet_does_not_expand() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_warn_of_a_worker_that_runs_on_every_replica() {
     for is_wrapped in [false, true] {
         let notes = notes(&json!({"app": {"port": null, "ports": []}, "wrap": {"enabled": is_wrapped}}));
@@ -124,7 +124,7 @@ fn the_notes_warn_of_a_worker_that_runs_on_every_replica() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_the_default_termination_grace_period_of_the_chart_grows() {
     for (ttl, seconds) in [("8s", 30), ("12s", 31), ("1m", 83)] {
         let manifest = render(MAIN, &[APP, &format!("ttl={ttl}")]).unwrap();
@@ -136,7 +136,7 @@ fn only_the_default_termination_grace_period_of_the_chart_grows() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn argo_cd_skips_the_four_objects_of_the_wait_hook_if_only_the_leader_is_ready() {
     let worker = "mode=readiness,wrap.enabled=true,app.command={a},app.port=null";
     for (values, count) in [("mode=readiness", 4), ("mode=gate", 4), ("mode=label", 0), (worker, 0)] {
@@ -146,7 +146,7 @@ fn argo_cd_skips_the_four_objects_of_the_wait_hook_if_only_the_leader_is_ready()
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_redis_pods_mount_only_the_generated_secret() {
     let mount = "mountPath: /etc/redleader-password";
     assert!(render(MAIN, &[APP]).unwrap().contains(mount));
@@ -154,7 +154,7 @@ fn the_redis_pods_mount_only_the_generated_secret() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_advise_a_priority_class_for_the_redis_pods() {
     for (class, warns) in [("", true), ("high", false)] {
         let values =
@@ -164,7 +164,7 @@ fn the_notes_advise_a_priority_class_for_the_redis_pods() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_or_the_error_name_the_unknown_port_of_a_probe() {
     for (port, warns) in [(json!("http"), true), (json!("app"), false), (json!("db"), false), (json!(81), false)] {
         let notes = notes(&json!({"wrap": {"enabled": false}, "app": {"readinessProbe": {"httpGet": {"port": port}}}}));
@@ -175,7 +175,7 @@ fn the_notes_or_the_error_name_the_unknown_port_of_a_probe() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_the_redis_pods_get_a_minimum_of_kubernetes_nodes() {
     const STRICT: &str = "nodes.spread=DoNotSchedule";
     assert!(!render(MAIN, &[APP, STRICT]).unwrap().contains("minDomains"));
@@ -195,7 +195,7 @@ fn only_the_redis_pods_get_a_minimum_of_kubernetes_nodes() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_warn_of_a_role_for_the_default_service_account() {
     for (values, warns) in [
         (json!({"serviceAccount": {"create": false}}), true),
@@ -209,7 +209,7 @@ fn the_notes_warn_of_a_role_for_the_default_service_account() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_null_secret_mounts_no_volume() {
     for values in [
         "lease.enabled=true,redis=null",
@@ -225,7 +225,7 @@ fn a_null_secret_mounts_no_volume() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn three_or_more_redis_pods_are_ready_late_enough_for_a_slow_service() {
     let seconds = Duration::from_secs;
     let default = TimingConfig::with_ttl(seconds(8));
@@ -251,7 +251,7 @@ fn three_or_more_redis_pods_are_ready_late_enough_for_a_slow_service() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_warn_of_ordinary_containers_that_delay_the_release_of_the_lock() {
     const OUTAGE: Option<&str> = Some("causes an outage for 30 s in each rollout");
     const PAUSE: Option<&str> = Some("pauses the background work for 30 s in each rollout");
@@ -280,7 +280,7 @@ fn the_notes_warn_of_ordinary_containers_that_delay_the_release_of_the_lock() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_warn_of_a_startup_probe_only_where_it_replaces_the_check_of_the_port() {
     let probe = json!({"httpGet": {"port": 8080}});
     let sidecar = json!({"wrap": {"enabled": false}, "app": {"startupProbe": probe}});

@@ -27,7 +27,7 @@ fn assert_contains(manifest: &str, expected: &str) {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_timeouts_of_gateways_and_ingress_controllers_can_be_raised() {
     const ROUTE: &str = "httpRoute.enabled=true,httpRoute.parentRefs[0].name=gateway";
     const INGRESS: &str = "ingress.enabled=true,ingress.hosts[0].host=app.example.com";
@@ -40,7 +40,7 @@ fn the_timeouts_of_gateways_and_ingress_controllers_can_be_raised() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm, root"]
 fn an_image_that_starts_as_root_gets_its_capabilities() {
     let manifest = render_example(README, "SETUID", WRAP);
     assert_contains(&manifest, "add: - CHOWN - DAC_OVERRIDE - FOWNER - KILL - SETGID - SETUID drop: - ALL");
@@ -48,7 +48,7 @@ fn an_image_that_starts_as_root_gets_its_capabilities() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_guide_names_the_values_that_restart_the_redis_pods() {
     let guide = fs::read_to_string("docs/guides/helm-chart.md").unwrap();
     let (_, list) = guide.split_once("restarts the Redis pods one at a time:\n\n").unwrap();
@@ -86,7 +86,7 @@ fn the_guide_names_the_values_that_restart_the_redis_pods() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn an_extra_container_can_mount_the_token() {
     // In this mode, redleader itself needs no token.
     let manifest = render_example(README, "redleader-token", "app.image=web,mode=readiness");
@@ -105,7 +105,7 @@ fn objects<'a>(manifest: &'a str, kind: &str) -> Vec<&'a str> {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_values_for_istio_give_every_pod_a_native_sidecar_and_admit_scrapes() {
     for install in ["mode=label", "mode=gate,publish.label=true,rolloutHandover=true", "proxy.enabled=false"] {
         let manifest = render_example(README, "nativeSidecar", &format!("{PROXY},{install}"));
@@ -122,7 +122,7 @@ fn the_values_for_istio_give_every_pod_a_native_sidecar_and_admit_scrapes() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn redis_pods_without_egress_can_stay_outside_istio() {
     let manifest = render_example(README, "networkPolicy", PROXY);
     assert_contains(&manifest, "policyTypes: [Ingress, Egress]");
@@ -134,7 +134,7 @@ fn redis_pods_without_egress_can_stay_outside_istio() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_opaque_ports_for_linkerd_reach_the_pods_and_services() {
     let manifest = render_example(README, "linkerd.io/opaque", "app.image=db");
     let port = r#"port: 3306 targetPort: "app" protocol: TCP appProtocol: "linkerd.io/opaque""#;
@@ -144,7 +144,7 @@ fn the_opaque_ports_for_linkerd_reach_the_pods_and_services() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn gitea_and_its_commands_read_the_same_configuration() {
     let manifest = render_with(MAIN, &["--values=examples/apps/gitea.yaml".to_owned()]).unwrap();
     assert_contains(&manifest, "- --config - /var/lib/gitea/app.ini ");
@@ -152,14 +152,14 @@ fn gitea_and_its_commands_read_the_same_configuration() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_ssh_port_of_gitea_is_proxied_as_tcp() {
     let manifest = render_example("examples/apps/README.md", "ssh", "app.image=gitea,app.port=3000,proxy.enabled=true");
     assert_contains(&manifest, "http:9080=3000,tcp:9081=2222");
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_example_chart_derives_the_selector_from_the_normalized_values() {
     const SELECTOR: &str = "REDLEADER_KUBE_SERVICE_SELECTOR";
     let chart = example_chart();
@@ -177,7 +177,7 @@ fn the_example_chart_derives_the_selector_from_the_normalized_values() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_termination_grace_period_of_the_worker_covers_its_work() {
     let program = fs::read_to_string("examples/singleton/fenced.py").unwrap();
     let work: u32 = program.lines().find_map(|line| line.strip_prefix("WORK_SECONDS = ")).unwrap().parse().unwrap();
@@ -189,7 +189,7 @@ fn the_termination_grace_period_of_the_worker_covers_its_work() {
 
 /// The cluster cases give the objects another name, so only this test shows that the Secret's name is right.
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_application_is_the_readmes_install_without_hooks_and_names_its_secret() {
     let text = fs::read_to_string("examples/argocd/application.yaml").unwrap();
     let application: serde_json::Value = serde_saphyr::from_str(&text).unwrap();

@@ -35,7 +35,7 @@ fn without_sources(text: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_rendered_workloads_are_up_to_date() {
     for (name, added) in INSTALLS {
         let values = format!("{},{added}", README_VALUES.join(","));
@@ -47,7 +47,7 @@ fn the_rendered_workloads_are_up_to_date() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_files_of_deploy_are_up_to_date() {
     let output = TempDir::new();
     template(&[

@@ -18,7 +18,7 @@ fn handover() -> Value {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_a_sidecar_that_cannot_read_its_pod_gets_the_probes() {
     let headers = json!([{"name": "Host", "value": "a \"b\" <"}, {"name": "X"}]);
     let get = json!({"port": "app", "path": "/a?b&c", "scheme": "HTTPS", "httpHeaders": headers});
@@ -42,7 +42,7 @@ fn only_a_sidecar_that_cannot_read_its_pod_gets_the_probes() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_probe_that_the_sidecar_cannot_run_fails_only_with_the_handover() {
     for probe in [
         json!({"exec": {"command": ["/a"]}}),
@@ -67,7 +67,7 @@ fn a_probe_that_the_sidecar_cannot_run_fails_only_with_the_handover() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_handover_sets_the_revision_and_the_strategy_except_in_mode_label() {
     assert!(sidecar(MAIN, &[]).unwrap().contains("--set rolloutHandover=true"));
     for chart in [MAIN, OWN] {
@@ -85,7 +85,7 @@ fn the_handover_sets_the_revision_and_the_strategy_except_in_mode_label() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_handover_is_rejected_where_a_rollout_would_hang() {
     for (chart, values, expected) in [
         (MAIN, json!({"lease": {"enabled": true}, "redis": {"addresses": []}}), "lease.enabled"),
@@ -105,7 +105,7 @@ fn the_handover_is_rejected_where_a_rollout_would_hang() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_sidecar_that_reads_its_pod_accepts_any_probe_and_container() {
     let values = json!({
         "publish": {"label": true},
@@ -116,7 +116,7 @@ fn a_sidecar_that_reads_its_pod_accepts_any_probe_and_container() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn replicas_that_read_their_pods_get_the_selector_of_the_service() {
     const WARNING: &str = "--set publish.label=true";
     let label = json!({"mode": "label"});
@@ -143,7 +143,7 @@ fn replicas_that_read_their_pods_get_the_selector_of_the_service() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_warn_if_a_gated_service_includes_unready_pods() {
     for (mode, includes_unready, warns) in
         [("readiness", true, true), ("gate", true, true), ("label", true, false), ("gate", false, false)]
@@ -156,7 +156,7 @@ fn the_notes_warn_if_a_gated_service_includes_unready_pods() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_selector_follows_labels_that_change_after_the_rendering() {
     let output = sidecar(MAIN, &[&json!({"mode": "label"})]).unwrap();
     let renamed = output.replace("app.kubernetes.io/component: replica", "app.kubernetes.io/component: shop");

@@ -14,7 +14,7 @@ metadata:
 "#;
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_helms_command_is_asked_to_print_the_log_of_a_failed_hook() {
     let chart = main_chart_with("probe.yaml", PROBE);
 

@@ -14,7 +14,7 @@ fn subjects(values: &str) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_mode_has_no_default() {
     for values in ["ttl=8s", "mode=", "mode=null"] {
         let err = render(values).unwrap_err();
@@ -31,7 +31,7 @@ fn the_mode_has_no_default() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_the_named_accounts_are_bound() {
     let account = |name, namespace| format!("- kind: ServiceAccount name: {name} namespace: {namespace}");
     assert_eq!(
@@ -41,7 +41,7 @@ fn only_the_named_accounts_are_bound() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_namespace_needs_its_accounts_unless_the_mode_is_all() {
     for mode in ["label", "readiness"] {
         let err = render(&format!("mode={mode},namespaces={{bank,shop}},serviceAccounts.bank={{web}}")).unwrap_err();
@@ -55,7 +55,7 @@ fn a_namespace_needs_its_accounts_unless_the_mode_is_all() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn shared_and_invalid_accounts_are_rejected() {
     for (accounts, expected) in [
         ("shop={web,default}", "serviceAccounts.shop cannot have the account default"),

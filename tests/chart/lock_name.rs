@@ -62,7 +62,7 @@ fn assert_lock(manifest: &str, namespace: &str, containers: usize, expected: &st
 
 /// Kustomize 5.5 renders a chart in the namespace `default`, and then moves the objects to the overlay's.
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn every_container_has_the_default_lock_of_the_namespace_of_its_pod() {
     let chart = main_chart_with("mine.yaml", OWN_JOB);
     let own_variable = json!([{"name": "POD_NAMESPACE", "value": "of the app"}]);
@@ -84,7 +84,7 @@ fn every_container_has_the_default_lock_of_the_namespace_of_its_pod() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn every_container_has_the_given_lock() {
     for (values, expected) in [
         ("--set=lock=redleader:default/r-redleader", "redleader:default/r-redleader"),
@@ -98,7 +98,7 @@ fn every_container_has_the_given_lock() {
 
 /// The notes and other charts print this template, where no kubelet expands it.
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_template_prints_the_default_lock_with_the_namespace_of_the_release() {
     let template = r#"{apiVersion: v1, kind: ConfigMap, data: {lock: {{ include "redleader.lock" . | quote }} }}"#;
     let chart = main_chart_with("mine.yaml", template);

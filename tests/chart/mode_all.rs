@@ -24,7 +24,7 @@ fn values(app: &Value, others: &Value) -> Value {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn nothing_in_a_pod_waits_for_the_election() {
     for chart in [MAIN, OWN] {
         let output = probes::render(chart, &[&values(&json!({}), &json!({"rolloutHandover": true}))]).unwrap();
@@ -46,7 +46,7 @@ fn nothing_in_a_pod_waits_for_the_election() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_replicas_get_a_label_and_a_role_only_on_request() {
     for chart in [MAIN, OWN] {
         for (value, publishes) in [("publish.label=false", false), ("publish.label=true", true)] {
@@ -59,7 +59,7 @@ fn the_replicas_get_a_label_and_a_role_only_on_request() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_disruption_budget_and_the_strategy_are_those_of_mode_label() {
     for (values, has_budget) in [("replicas=2", true), ("replicas=1", false), ("pdb.enabled=false", false)] {
         assert_eq!(render(MAIN, &[APP, values]).unwrap().contains("templates/pdb.yaml"), has_budget, "{values}");
@@ -72,7 +72,7 @@ fn the_disruption_budget_and_the_strategy_are_those_of_mode_label() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn routes_lead_to_the_service_of_all_replicas() {
     for backend in ["ingress.backend=,httpRoute.backend=", "ingress.backend=replicas,httpRoute.backend=replicas"] {
         let manifest = render(MAIN, &[APP, INGRESS, ROUTE, backend]).unwrap();
@@ -82,7 +82,7 @@ fn routes_lead_to_the_service_of_all_replicas() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn values_that_keep_requests_from_standbys_are_rejected_with_their_reason() {
     for chart in [MAIN, OWN] {
         for (values, reason) in [
@@ -102,7 +102,7 @@ fn values_that_keep_requests_from_standbys_are_rejected_with_their_reason() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_name_each_limit_only_where_it_applies() {
     const READY: &str = "Pods are Ready without a leader";
     const NO_PROBE: &str = "The app has no readiness probe";
@@ -135,7 +135,7 @@ fn the_notes_name_each_limit_only_where_it_applies() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_do_not_take_the_service_for_the_leader() {
     let unlabelled = notes(&values(&json!({}), &json!({})));
     assert!(unlabelled.contains("with the name that the first command prints"), "{unlabelled}");
@@ -153,7 +153,7 @@ fn the_notes_do_not_take_the_service_for_the_leader() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_example_chart_keeps_its_service_and_needs_no_role() {
     let chart = example_chart();
     let values = "redleader.mode=all,redleader.proxy.enabled=false,lifecycle.preStop.sleep.seconds=5";

@@ -30,7 +30,7 @@ fn upgrade(running: &Value, values: &str) -> Result<String, String> {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_the_upgrade_from_mode_label_keeps_the_label() {
     for (from, to, selects_role, publishes_label) in [
         ("mode=label", "mode=all", false, true),
@@ -47,7 +47,7 @@ fn only_the_upgrade_from_mode_label_keeps_the_label() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_release_keeps_its_mode_also_without_the_annotation() {
     for mode in ["all", "label", "readiness", "gate"] {
         let mut deployment = running(&format!("mode={mode},publish.label=true"));
@@ -60,7 +60,7 @@ fn a_release_keeps_its_mode_also_without_the_annotation() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_switch_that_the_running_pods_cannot_serve_names_the_step_to_take_first() {
     for (from, to, step) in [
         (WRAPPER, "mode=all", "mode=label and wrap.enabled=false first"),
@@ -79,7 +79,7 @@ fn a_switch_that_the_running_pods_cannot_serve_names_the_step_to_take_first() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_way_back_to_mode_label_needs_the_label_or_no_service() {
     const HOOK: &str = "label-leader";
 

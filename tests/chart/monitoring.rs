@@ -60,7 +60,7 @@ fn every_alert_is_short_enough_to_read_and_to_send() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn excluding_an_alert_drops_its_parts_and_keeps_the_released_records() {
     const RELEASED: &str = "namespace_lock:redleader_leader_ready:timestamp";
 
@@ -81,7 +81,7 @@ fn excluding_an_alert_drops_its_parts_and_keeps_the_released_records() {
 
 /// Prometheus drops all alerts of a rule if two of them have the same labels.
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn an_additional_label_does_not_replace_one_that_an_alert_groups_by() {
     for (label, owner) in [("statefulset", "RedleaderNodesColocated"), ("work", "RedleaderWorkStalled")] {
         let manifest = render_with(CHART.directory, &[format!("--set=rules.additionalRuleLabels.{label}=ours")]);
@@ -94,7 +94,7 @@ fn an_additional_label_does_not_replace_one_that_an_alert_groups_by() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn the_generated_rules_and_dashboards_are_up_to_date() {
     let output = std::process::Command::new("scripts/monitoring/generate.py").arg("--check").output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -69,7 +69,7 @@ fn from(mut rule: Value, peer: &Value) -> Value {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_service_must_not_reach_a_proxied_port_by_number() {
     let remedies =
         ["Service mine has targetPort 8080", "targetPort: app,", "proxy.port=8080", "targetPort: app-direct"];
@@ -85,7 +85,7 @@ fn a_service_must_not_reach_a_proxied_port_by_number() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_headless_service_bypasses_the_proxy_whatever_its_target() {
     let headless = |port, target: Value| with(service(port, target), &json!({"clusterIP": "None"}));
 
@@ -98,7 +98,7 @@ fn a_headless_service_bypasses_the_proxy_whatever_its_target() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_services_that_select_the_replicas_from_outside_the_release_count() {
     let bypass = || service(80, 8080);
     let selecting = |selector: Value| with(bypass(), &json!({"selector": selector}));
@@ -122,7 +122,7 @@ fn only_services_that_select_the_replicas_from_outside_the_release_count() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn policies_that_admit_the_apps_number_must_admit_the_proxy_port() {
     let range = |first: u16, last: u16| json!({"ports": [{"port": first, "endPort": last, "protocol": "TCP"}]});
     let udp = json!({"ports": [{"port": 9080, "protocol": "UDP"}]});
@@ -144,7 +144,7 @@ fn policies_that_admit_the_apps_number_must_admit_the_proxy_port() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_proxy_port_must_be_open_to_the_same_clients() {
     let team = json!({"matchLabels": {"team": "edge"}});
     let pods = json!({"matchLabels": {"app": "gateway"}});
@@ -171,7 +171,7 @@ fn a_proxy_port_must_be_open_to_the_same_clients() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn policies_must_allow_the_peer_port_between_the_replicas() {
     let replicas = json!({"podSelector": {"matchLabels": {"tier": "web"}}});
     let others = json!({"podSelector": {"matchLabels": {"tier": "db"}}});
@@ -193,7 +193,7 @@ fn policies_must_allow_the_peer_port_between_the_replicas() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_policies_that_select_the_replicas_count() {
     let selecting = |key: &str, operator: &str, values: &[&str]| {
         let expression = json!({"key": key, "operator": operator, "values": values});
@@ -223,7 +223,7 @@ fn only_policies_that_select_the_replicas_count() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn policies_of_the_release_count_as_they_will_be() {
     let blocks = || ingress(&[port(8080)]);
 

@@ -55,7 +55,7 @@ pub(crate) fn variable(manifest: &str, name: &str) -> Value {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn probes_become_checks_on_the_own_ports_of_the_app() {
     let values = json!({"wrap": {"stopTarget": "program"}, "app": {
         "livenessProbe": {"httpGet": {"port": "app", "path": "/$(A)"}, "exec": null},
@@ -85,7 +85,7 @@ fn probes_become_checks_on_the_own_ports_of_the_app() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_command_is_expanded_once_as_the_kubelet_does() {
     let from_pod = json!({"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}});
     let command = json!(["$(A)", "$$(A)", "$$$(A)", "$(B)", "[$(POD)]", "$(NONE)", "$A $(A $", "", 3]);
@@ -98,7 +98,7 @@ fn a_command_is_expanded_once_as_the_kubelet_does() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn each_probe_becomes_its_own_check() {
     let readiness = json!({"httpGet": {"port": 1}});
     let startup = json!({"tcpSocket": {"port": 2}, "terminationGracePeriodSeconds": 3});
@@ -118,7 +118,7 @@ fn each_probe_becomes_its_own_check() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_wrapper_exits_on_a_failure_only_if_asked_to() {
     for chart in [MAIN, OWN] {
         for (value, expected) in [(Value::Null, Value::Null), (json!("off"), Value::Null), (json!(true), json!("on"))] {
@@ -129,7 +129,7 @@ fn the_wrapper_exits_on_a_failure_only_if_asked_to() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_name_each_probe_that_has_no_effect() {
     let readiness = json!({"app": {"readinessProbe": {"tcpSocket": {"port": 1}}}});
     let startup = json!({"app": {"startupProbe": {"tcpSocket": {"port": 2}}}});
@@ -149,7 +149,7 @@ fn the_notes_name_each_probe_that_has_no_effect() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn invalid_probes_are_rejected_with_their_field() {
     for (probe, expected) in [
         (json!({"periodSeconds": 1}), " must have exactly one of"),
@@ -168,7 +168,7 @@ fn invalid_probes_are_rejected_with_their_field() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_grpc_probe_is_rejected_if_redleader_would_run_it() {
     let grpc = json!({"grpc": {"port": 8080}});
     let probe = |key: &str| json!({"app": {key: grpc}});
@@ -194,7 +194,7 @@ fn a_grpc_probe_is_rejected_if_redleader_would_run_it() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn checks_that_cannot_work_are_rejected() {
     let sidecar = json!({"wrap": {"enabled": false}});
     let target = |target: &str| json!({"wrap": {"stopTarget": target}});
@@ -224,7 +224,7 @@ fn checks_that_cannot_work_are_rejected() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn each_recipe_has_a_liveness_check_and_stops_like_a_pod() {
     let files = fs::read_dir("examples/apps").unwrap().map(|entry| entry.unwrap().path());
     let recipes: Vec<_> = files.filter(|file| fs::read_to_string(file).unwrap().contains("\nwrap:\n")).collect();

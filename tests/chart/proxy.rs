@@ -9,7 +9,7 @@ const APP: &str = "app.image=web,app.port=8080";
 const PROXY: &str = "proxy.enabled=true";
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn gated_pods_keep_their_probe_and_handover_delay_with_the_proxy() {
     for chart in [MAIN, OWN] {
         for (mode, path, delay) in
@@ -35,7 +35,7 @@ fn notes(values: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_notes_promise_held_requests_only_in_mode_label() {
     for mode in ["label", "readiness", "gate"] {
         let with_proxy = notes(&format!("mode={mode},{PROXY}"));
@@ -50,7 +50,7 @@ fn the_notes_promise_held_requests_only_in_mode_label() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_a_tcp_port_gets_the_note_about_its_clients() {
     for protocol in ["http", "tcp"] {
         let notes = notes(&format!("{PROXY},proxy.protocol={protocol}"));
@@ -59,7 +59,7 @@ fn only_a_tcp_port_gets_the_note_about_its_clients() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn proxy_port_and_app_address_set_the_two_ends_of_a_route() {
     const SECOND_PORT: &str = "app.ports[0].name=db,app.ports[0].port=5432,app.ports[0].proxy=tcp";
 
@@ -84,7 +84,7 @@ fn proxy_port_and_app_address_set_the_two_ends_of_a_route() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn only_an_app_in_mode_label_without_a_hook_of_its_own_waits_for_the_handover() {
     for chart in [MAIN, OWN] {
         for mode in ["mode=label", "mode=readiness", "mode=gate"] {
@@ -128,7 +128,7 @@ fn upgrade_routes(before: Before, values: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_route_leaves_the_leaders_service_once_every_pod_has_the_proxy() {
     let without_proxy = Before { has_routes: true, workload_has_proxy: false, has_old_pod: false };
     let rolled_out = Before { workload_has_proxy: true, ..without_proxy };

@@ -14,7 +14,7 @@ fn pack(registry: &str, directory: &TempDir) -> Output {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs checkout, helm"]
 fn packed_charts_and_manifests_name_the_pushed_image() {
     let dist = TempDir::new();
     let packed = pack("registry.example:5000/owner", &dist);
@@ -43,7 +43,7 @@ fn packed_charts_and_manifests_name_the_pushed_image() {
 }
 
 #[test]
-#[ignore = "needs Git"]
+#[ignore = "needs checkout"]
 fn a_registry_that_no_image_can_name_is_rejected() {
     for registry in ["https://registry.example", "registry.example/Owner", "registry.example/"] {
         assert!(pack(registry, &TempDir::new()).stderr.starts_with("REGISTRY must be"), "{registry}");

@@ -17,7 +17,7 @@ fn render(values: &[&str]) -> Result<String, String> {
 
 // Reported against another project: https://github.com/zalando/postgres-operator/issues/1663
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn invalid_values_are_rejected_with_a_remedy() {
     let cases: &[(&[&str], &str)] = &[
         (&["mode=readiness", "pdb.enabled=true", APP], "use mode label"),
@@ -111,7 +111,7 @@ const REJECTED_WITH_PROXY: &[(&str, &str)] = &[
 ];
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn values_that_cannot_work_with_the_proxy_are_rejected() {
     for &(values, expected) in REJECTED_WITH_PROXY {
         let err = render(&[PROXY, values]).expect_err(values);
@@ -136,7 +136,7 @@ const REJECTED_ROUTES: &[(&[&str], &str)] = &[
 ];
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn routes_that_cannot_work_are_rejected() {
     for &(values, expected) in REJECTED_ROUTES {
         let values = values.join(",");

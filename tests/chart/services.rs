@@ -18,7 +18,7 @@ fn own_chart_with(selector: &serde_json::Value) -> Result<String, String> {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_services_select_by_the_selector_of_an_existing_workload() {
     let labels = "app.kubernetes.io/component: controller app.kubernetes.io/name: ci";
     let as_map = json!({"app.kubernetes.io/component": "controller", "app.kubernetes.io/name": "ci"});
@@ -34,7 +34,7 @@ fn the_services_select_by_the_selector_of_an_existing_workload() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_selector_must_be_a_map_of_labels() {
     for selector in [json!(" "), json!("app=ci"), json!({"matchLabels": {"app": "ci"}})] {
         let err = own_chart_with(&selector).unwrap_err();
@@ -44,7 +44,7 @@ fn a_selector_must_be_a_map_of_labels() {
 
 /// With any other selector, the Services would have no endpoint until an upgrade has replaced a pod.
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_default_selector_matches_the_running_pods() {
     for (chart, name) in [(MAIN, "redleader"), (OWN, "own-chart")] {
         let manifest = render(chart, &[PROXY]).unwrap();
@@ -58,7 +58,7 @@ fn the_default_selector_matches_the_running_pods() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_service_over_all_replicas_has_its_own_type_and_spec() {
     const NODE_PORT: &str = "replicasService.type=NodePort,replicasService.spec.externalTrafficPolicy=Local";
     for chart in [MAIN, OWN] {

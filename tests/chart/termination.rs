@@ -50,7 +50,7 @@ fn termination_times(words: &[&str]) -> Result<(u64, u64), String> {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_period_covers_the_drain_the_apps_stop_and_the_elections_shutdown() {
     let numbers = ["", "ttl=4s", "ttl=11s", "ttl=12s", "ttl=1m30s", "stopTimeout=1ms", "stopTimeout=13s"];
     let more = ["stopTimeout=15s", "stopTimeout=2m", "handoverDelay=20s", "nodeTimeout=1s", "nodeTimeout=1s,ttl=11s"];
@@ -87,7 +87,7 @@ fn stop_times(chart: &str, values: &[&Value]) -> Value {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn a_wrapped_app_gets_the_time_that_a_given_period_leaves() {
     let period = |seconds: u64| json!({"terminationGracePeriodSeconds": seconds});
     let proxy = json!({"proxy": {"enabled": true}});
@@ -109,7 +109,7 @@ fn a_wrapped_app_gets_the_time_that_a_given_period_leaves() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn without_a_period_only_the_main_chart_raises_the_stop_timeout() {
     let proxy = json!({"proxy": {"enabled": true}});
     assert_eq!(stop_times(MAIN, &[]), json!(["35s", "10s", null, 51]));
@@ -118,7 +118,7 @@ fn without_a_period_only_the_main_chart_raises_the_stop_timeout() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn nothing_is_derived_for_an_explicit_stop_timeout_or_a_sidecar() {
     let given = json!({"terminationGracePeriodSeconds": 300, "proxy": {"enabled": true}});
     for (values, stop_timeout) in [
@@ -127,11 +127,5 @@ fn nothing_is_derived_for_an_explicit_stop_timeout_or_a_sidecar() {
         (json!({"wrap": {"enabled": false}}), "10s"),
     ] {
         assert_eq!(stop_times(MAIN, &[&given, &values]), json!([stop_timeout, null, null, 300]), "{values}");
-    }
-
-    // `--reuse-values` keeps the default of 0.16.0, which looks explicit until it is cleared.
-    let reused = json!({"stopTimeout": "10s"});
-    for cleared in [json!({"stopTimeout": ""}), json!({"stopTimeout": null})] {
-        assert_eq!(stop_times(MAIN, &[&reused, &cleared]), json!(["35s", "10s", null, 51]));
     }
 }

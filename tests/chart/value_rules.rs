@@ -18,7 +18,7 @@ fn render(chart: &str, entries: &[(&str, &str)]) -> Result<String, String> {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn every_boolean_value_of_every_chart_follows_one_rule() {
     for chart in [MAIN, INJECTOR, MONITORING] {
         let keys = typed::keys(Path::new(chart));
@@ -46,7 +46,7 @@ fn every_boolean_value_of_every_chart_follows_one_rule() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn lease_settings_that_would_be_ignored_are_rejected() {
     for (chart, key, expected) in [
         (MAIN, "lease.name", "set lease.enabled=true"),
@@ -82,7 +82,7 @@ const KEPT: &[(&str, &str, &str, &str)] = &[
 ];
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn placeholders_and_unusual_spellings_are_rendered() {
     for &(chart, key, text, expected) in KEPT {
         let manifest = render(chart, &[(key, text)]).unwrap_or_else(|error| panic!("{key}: {error}"));

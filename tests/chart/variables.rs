@@ -61,7 +61,7 @@ const WITHOUT_VALUE: &str = "ALLOW_UNSEEN_FAILOVER IDENTITY LIVENESS_CHECK READI
                              REDIS_CERT_FILE REDIS_FILE REDIS_KEY_FILE REDIS_PASSWORD_FILE ZONE";
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn each_value_renders_its_environment_variable() {
     for chart in [MAIN, OWN] {
         for settings in [ON_REDIS, ON_LEASE] {
@@ -77,7 +77,7 @@ fn each_value_renders_its_environment_variable() {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn every_environment_variable_in_the_rule_of_a_value_is_tested() {
     let template = r#"rules: {{ (include "redleader.internal.valueRules" . | fromYaml).rules | toJson }}"#;
     let chart = main_chart_with("rules.yaml", template);

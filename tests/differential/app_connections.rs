@@ -14,7 +14,7 @@ use crate::scripted::read_body;
 
 /// The app is scripted, and authenticates a connection as NTLM and Negotiate do.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_client_is_never_served_on_the_authenticated_connection_of_another() {
     let app = App::scripted(|mut connection| {
         let mut is_authenticated = false;
@@ -40,7 +40,7 @@ fn a_client_is_never_served_on_the_authenticated_connection_of_another() {
 
 /// The app is scripted, because the real servers respond with the request's version.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_chunked_upload_keeps_its_body_after_an_http_1_0_response() {
     let app = App::scripted(|mut connection| {
         while let Ok(head) = connection.head() {
@@ -62,7 +62,7 @@ fn a_chunked_upload_keeps_its_body_after_an_http_1_0_response() {
 
 /// The app is scripted. It responds as Tornado does, and closes late enough for the next request to arrive first.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn no_request_follows_an_http_1_0_request_on_its_app_connection() {
     let app = App::scripted(|mut connection| {
         if connection.head().is_ok() {

@@ -52,7 +52,7 @@ fn a_paused_download_of_any_size_completes_as_root() {
 
 /// Through a standby, the limit passes twice: first on the former leader, and then on the standby.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_client_that_never_reads_its_last_bytes_is_dropped_and_delays_no_handover() {
     let app = App::scripted(|mut connection| {
         if connection.head().is_ok() {

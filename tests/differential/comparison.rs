@@ -21,19 +21,19 @@ fn exchanges_with_nginx_are_unchanged() {
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn exchanges_with_node_js_are_unchanged() {
     compare(Kind::Node);
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn exchanges_with_go_are_unchanged() {
     compare(Kind::Go);
 }
 
 #[test]
-#[ignore = "needs Tornado"]
+#[ignore = "needs tornado"]
 fn exchanges_with_tornado_are_unchanged() {
     compare(Kind::Tornado);
 }
@@ -45,13 +45,13 @@ fn exchanges_with_gunicorn_are_unchanged() {
 }
 
 #[test]
-#[ignore = "needs uWSGI"]
+#[ignore = "needs uwsgi"]
 fn exchanges_with_uwsgi_are_unchanged() {
     compare(Kind::Uwsgi);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn exchanges_with_a_scripted_app_are_unchanged() {
     compare(Kind::Scripted);
 }

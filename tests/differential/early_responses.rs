@@ -114,7 +114,7 @@ fn assert_delivered(uploads: &[Upload], response: &'static str) {
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn an_upload_continues_after_an_early_response() {
     let scene = Scene::new();
     let routes = Routes::start("http", &scene.app.address());
@@ -124,7 +124,7 @@ fn an_upload_continues_after_an_early_response() {
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn an_upload_continues_after_an_early_response_in_a_handover_and_through_the_former_leader() {
     let scene = Scene::new();
     let flags = ["--proxy-drain-timeout", "1m", "--routing-delay", "1m"];
@@ -152,7 +152,7 @@ fn an_upload_continues_after_an_early_response_at_the_connection_limit() {
 }
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn an_upload_continues_after_an_early_response_if_one_replica_runs_the_last_release() {
     let scene = Scene::new();
     for released in ["a", "b"] {
@@ -163,7 +163,7 @@ fn an_upload_continues_after_an_early_response_if_one_replica_runs_the_last_rele
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_early_response_keeps_the_apps_own_connection_close() {
     let app = App::scripted(|mut connection| {
         if connection.head().is_ok() {
@@ -180,7 +180,7 @@ fn an_early_response_keeps_the_apps_own_connection_close() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_stopping_replica_closes_a_connection_after_the_upload_that_has_outlasted_its_response() {
     let (report, reports) = channel();
     let app = App::scripted(move |mut connection| {

@@ -47,7 +47,7 @@ fn curl_gets_the_413_of_an_app_that_closes_during_an_upload() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_client_that_half_closes_after_a_post_gets_the_response() {
     let app = App::scripted(|mut connection| {
         let head = connection.head().unwrap();
@@ -74,7 +74,7 @@ enum Poll {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_app_notices_that_a_client_has_left_its_long_poll() {
     let (report, reports) = channel();
     let app = App::scripted(move |mut connection| {
@@ -95,7 +95,7 @@ fn the_app_notices_that_a_client_has_left_its_long_poll() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_app_notices_that_a_client_has_left_its_download() {
     let (report, reports) = channel();
     let app = App::scripted(move |mut connection| {

@@ -38,20 +38,20 @@ fn assert_reach_the_app(headers: &str) {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_request_with_99_headers_reaches_the_app() {
     // `Host` and `X-Id` are the other two.
     assert_reach_the_app(&numbered_headers(97));
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_cookie_of_40_kb_reaches_the_app() {
     assert_reach_the_app(&format!("Cookie: session={}\r\n", "c".repeat(40_000)));
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_response_head_of_40_kb_reaches_the_client() {
     let policy = "p".repeat(40_000);
     let app = answering(format!("HTTP/1.1 200 OK\r\nContent-Security-Policy: {policy}\r\nContent-Length: 0\r\n\r\n"));
@@ -64,7 +64,7 @@ fn a_response_head_of_40_kb_reaches_the_client() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_response_header_with_a_space_before_its_colon_reaches_the_client() {
     let app = answering("HTTP/1.1 200 OK\r\nExpires : -1\r\nContent-Length: 2\r\n\r\nok".to_owned());
     let routes = Routes::start("http", &app.address());
@@ -78,7 +78,7 @@ fn a_response_header_with_a_space_before_its_colon_reaches_the_client() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_426_response_keeps_its_upgrade_header() {
     let headers = "Upgrade: websocket\r\nConnection: Upgrade\r\nContent-Length: 0\r\n";
     let app = answering(format!("HTTP/1.1 426 Upgrade Required\r\n{headers}\r\n"));

@@ -31,7 +31,7 @@ fn keeps_connection(address: &str) -> bool {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_setting_for_go_closes_the_connection() {
     assert!(GO_APP.contains(&setting("Go")));
     let keeps = |remedy| keeps_connection(&Server::echo(program("keep_alive.go"), &[remedy]).address());
@@ -41,7 +41,7 @@ fn the_setting_for_go_closes_the_connection() {
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn the_setting_for_node_js_closes_the_connection() {
     let keeps = |setting: &str| {
         let script = format!(
@@ -88,7 +88,7 @@ fn the_setting_for_nginx_closes_the_connection() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_guard_serves_only_while_its_sidecar_answers_as_the_leader() {
     let guide = std::fs::read_to_string(GUIDE).unwrap();
     let guard = guide.split("```").find_map(|block| block.strip_prefix("go\n")).expect("the guide has the guard");

@@ -23,7 +23,7 @@ const EXAMPLES: usize = 4;
 type Differences = BTreeMap<String, Vec<String>>;
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_last_bytes_of_slow_transfers_arrive_as_they_do_directly() {
     let mut rng = Rng::seeded("last bytes");
     let rounds = scale().pick(1, 13);

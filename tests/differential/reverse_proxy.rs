@@ -10,19 +10,19 @@ use crate::routes::Routes;
 use crate::servers::{Kind, Server};
 
 #[test]
-#[ignore = "needs nginx and Tornado"]
+#[ignore = "needs nginx, tornado"]
 fn no_request_from_nginx_to_tornado_fails() {
     send_through_nginx(Kind::Tornado);
 }
 
 #[test]
-#[ignore = "needs nginx and uWSGI"]
+#[ignore = "needs nginx, uwsgi"]
 fn no_request_from_nginx_to_uwsgi_fails() {
     send_through_nginx(Kind::Uwsgi);
 }
 
 #[test]
-#[ignore = "needs nginx and gunicorn"]
+#[ignore = "needs gunicorn, nginx"]
 fn no_request_from_nginx_to_gunicorn_fails() {
     send_through_nginx(Kind::Gunicorn);
 }

@@ -46,7 +46,7 @@ fn difference(app: &Process, route: &Route) -> Option<String> {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn a_full_backlog_loses_no_request_of_a_client_that_closes_without_reading() {
     let port = Port::claim();
     let app = start_app(&port);
@@ -60,7 +60,7 @@ fn a_full_backlog_loses_no_request_of_a_client_that_closes_without_reading() {
 }
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn a_full_backlog_loses_no_request_through_a_standby_of_a_leader_that_runs_the_last_release() {
     let port = Port::claim();
     let app = start_app(&port);
@@ -69,7 +69,7 @@ fn a_full_backlog_loses_no_request_through_a_standby_of_a_leader_that_runs_the_l
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn after_a_stall_the_app_gets_no_request_whose_client_has_given_up() {
     let port = Port::claim();
     let app = start_app(&port);

@@ -217,7 +217,7 @@ fn step(world: &mut World, node: usize, by: i64) {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn an_eviction_removes_the_key_and_keeps_the_state() {
     for flavour in Flavour::ALL {
         let server = Server::start(flavour, ServerOptions::new());

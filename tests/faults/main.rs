@@ -42,7 +42,7 @@ const MAX_CONCURRENCY: usize = 6;
 pub const MIN_SCHEDULES: usize = 48;
 
 #[test]
-#[ignore = "takes a minute"]
+#[ignore = "needs redis-6.2, valkey"]
 fn no_fault_makes_two_leaders_and_every_time_without_one_has_a_reason() {
     let seeds = seeds(MIN_SCHEDULES);
     let totals = Totals::default();
@@ -60,7 +60,7 @@ fn no_fault_makes_two_leaders_and_every_time_without_one_has_a_reason() {
 
 /// Runs the same seeds in order until one produces two leaders.
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn without_the_quarantine_the_same_seeds_make_two_leaders() {
     let seeds = seeds(3 * MIN_SCHEDULES);
     let overlaps = std::sync::Mutex::new(Vec::new());

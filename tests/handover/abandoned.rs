@@ -25,31 +25,31 @@ enum Progress {
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn the_release_waits_for_a_post_whose_client_closes_before_the_response_head() {
     hand_over_after_departures(Departure::Close, Progress::BeforeHead);
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn the_release_waits_for_a_post_whose_client_resets_before_the_response_head() {
     hand_over_after_departures(Departure::Reset, Progress::BeforeHead);
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn the_release_waits_for_a_post_whose_client_closes_after_the_response_head() {
     hand_over_after_departures(Departure::Close, Progress::AfterHead);
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn the_release_waits_for_a_post_whose_client_resets_after_the_response_head() {
     hand_over_after_departures(Departure::Reset, Progress::AfterHead);
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn the_stop_timeout_counts_from_the_step_down_and_not_from_the_clients_departure() {
     const STOP_TIMEOUT: u64 = 2000;
     let (_nodes, [a, b]) = Template { app: NODE_JS, args: &["--stop-timeout", "2s"], ..Template::LONG_TTL }.pair();

@@ -16,7 +16,7 @@ fn start_worker(nodes: &[String], checks: &[&str]) -> Pod {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn only_the_log_has_the_end_of_a_failed_commands_output() {
     let nodes = start_nodes();
     let script = "seq 100000; echo no route to the database >&2; exit 3";
@@ -32,7 +32,7 @@ fn only_the_log_has_the_end_of_a_failed_commands_output() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_check_waits_for_a_body_that_follows_its_head_and_passes_even_if_that_never_ends() {
     let nodes = start_nodes();
     let port = Port::claim();

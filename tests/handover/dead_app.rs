@@ -17,7 +17,7 @@ const QUICK: Template = Template { args: &["--app-ready-every", "200ms"], ..Temp
 const LONGER_THAN_DEAD: Duration = Duration::from_millis(1800);
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_leader_hands_over_when_its_app_dies_even_without_requests_and_says_why_until_it_is_back() {
     let (nodes, [mut a, b]) = QUICK.pair();
     Post::send(&b).assert_served_by(&a);
@@ -39,7 +39,7 @@ fn a_leader_hands_over_when_its_app_dies_even_without_requests_and_says_why_unti
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn with_app_detection_off_the_leader_stays_and_every_tool_names_the_fault() {
     let args = &["--app-ready-every", "200ms", "--app-detect", "off"];
     let (nodes, [a, b]) = Template { args, ..Template::LONG_TTL }.pair();
@@ -61,7 +61,7 @@ fn with_app_detection_off_the_leader_stays_and_every_tool_names_the_fault() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_app_that_listens_only_on_localhost_is_named_as_such() {
     let nodes = start_nodes();
     let (app, proxy, peer) = (Port::claim(), Port::claim(), Port::claim());
@@ -75,7 +75,7 @@ fn an_app_that_listens_only_on_localhost_is_named_as_such() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_app_may_open_its_port_only_while_it_leads() {
     let nodes = start_nodes();
     let mut a = QUICK.start_without_app("a", &nodes.urls());
@@ -87,7 +87,7 @@ fn an_app_may_open_its_port_only_while_it_leads() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_leader_whose_app_never_opens_its_port_hands_over_after_the_app_grace() {
     let nodes = start_nodes();
     let template = Template { args: &["--app-grace", "2s"], ..Template::DEFAULT };
@@ -99,7 +99,7 @@ fn a_leader_whose_app_never_opens_its_port_hands_over_after_the_app_grace() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn one_unused_port_causes_no_step_down() {
     let nodes = start_nodes();
     let (proxy, unused) = (Port::claim(), Port::claim());
@@ -114,7 +114,7 @@ fn one_unused_port_causes_no_step_down() {
 
 /// The listener stands in for an overloaded app, because it accepts nothing, and its backlog is full at once.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_overloaded_app_causes_no_step_down() {
     let nodes = start_nodes();
     let ports = Ports::claim();
@@ -129,7 +129,7 @@ fn an_overloaded_app_causes_no_step_down() {
 
 /// An app that shuts down closes its port first, and may still be working.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_draining_leader_keeps_the_lock_after_its_app_has_closed_its_port() {
     let (_nodes, [a, b]) = QUICK.pair();
     Post::send(&b).assert_served_by(&a);

@@ -35,7 +35,7 @@ fn resign_with_long_poll(leader: &Pod) -> u64 {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_long_poll_does_not_shorten_the_stop_timeout() {
     let (_nodes, [a, b]) = SAVING.pair_of(Template::start_wrapper);
     let callers = at_fixed_rate(&[a.address(), b.address()], 5);
@@ -47,7 +47,7 @@ fn a_long_poll_does_not_shorten_the_stop_timeout() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_drain_timeout_limits_the_wait_of_other_clients() {
     let template = Template { args: &["--proxy-drain-timeout", "1s"], ..SAVING };
     let (_nodes, [a, b]) = template.pair_of(Template::start_wrapper);
@@ -64,7 +64,7 @@ fn the_drain_timeout_limits_the_wait_of_other_clients() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_child_that_outlasts_the_stop_timeout_is_killed_with_a_warning() {
     let (_nodes, [a, b]) = Template { args: &["--stop-timeout", "200ms"], ..SAVING }.pair_of(Template::start_wrapper);
     Post::send(&a).assert_served_by(&a);
@@ -75,7 +75,7 @@ fn a_child_that_outlasts_the_stop_timeout_is_killed_with_a_warning() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_long_poll_delays_other_clients_only_until_the_app_ends_it_at_its_stop_signal() {
     let (_nodes, [a, b]) = Template { app_env: &[("SAVE_MS", "1")], ..INJECTED }.pair_of(Template::start_wrapper);
     let callers = at_fixed_rate(&[a.address(), b.address()], 20);
@@ -91,7 +91,7 @@ fn a_long_poll_delays_other_clients_only_until_the_app_ends_it_at_its_stop_signa
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn requests_of_20_s_outlast_the_drain_timeout_if_the_app_stops_gracefully() {
     let (_nodes, [a, b]) = Template { app_env: &[("GRACEFUL", "1")], ..INJECTED }.pair_of(Template::start_wrapper);
     let mut slow = [&a, &b].map(|through| Post::begin(through, &a, 20_000));
@@ -111,7 +111,7 @@ fn requests_of_20_s_outlast_the_drain_timeout_if_the_app_stops_gracefully() {
 
 /// Node.js ignores SIGWINCH, and so stands for a server that finishes its calls.
 #[test]
-#[ignore = "needs Node.js and curl"]
+#[ignore = "needs curl, node"]
 fn an_unanswered_http2_call_outlasts_the_drain_timeout_too() {
     let nodes = start_nodes();
     let args = &["--proxy-drain-timeout", "100ms", "--stop-timeout", "1m", "--stop-signal", "WINCH"];
@@ -136,7 +136,7 @@ fn an_unanswered_http2_call_outlasts_the_drain_timeout_too() {
 
 /// The server is no descendant of CMD, as with `docker run`, so nothing but the gate can end the request.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_request_that_outlives_cmd_is_cut_after_its_exit_and_before_the_hook() {
     let nodes = start_nodes();
     let args = &["--proxy-drain-timeout", "100ms", "--on-stepped-down", "true", "--hook-timeout", "10s"];
@@ -155,7 +155,7 @@ fn a_request_that_outlives_cmd_is_cut_after_its_exit_and_before_the_hook() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn the_stop_signal_waits_for_the_app_to_read_an_upload_that_it_has_answered_early() {
     let (_nodes, [a, b]) = Template { app: "late_reader.py", ..Template::DEFAULT }.pair_of(Template::start_wrapper);
     // The second upload passes a standby.

@@ -18,7 +18,7 @@ const DRAIN_TIMEOUT: u64 = 10_000;
 const ETCD: Template = Template { protocol: Some("tcp"), args: &["--stop-timeout", "10s"], ..Template::LONG_TTL };
 
 #[test]
-#[ignore = "needs etcd and its client"]
+#[ignore = "needs etcd"]
 fn no_put_fails_and_an_old_watch_resumes() {
     let nodes = start_nodes();
     let data = TempDir::new();

@@ -28,7 +28,7 @@ fn exited_at(pod: &Pod) -> u64 {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn after_a_crash_the_replica_forwards_until_it_has_left_its_service_and_exits_with_the_code() {
     let (_nodes, [a, b]) = EXITING.pair_of(Template::start_wrapper);
     Post::send(&a).assert_served_by(&a);
@@ -48,7 +48,7 @@ fn after_a_crash_the_replica_forwards_until_it_has_left_its_service_and_exits_wi
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_lone_replica_exits_after_one_ttl_and_with_1_if_its_app_has_exited_with_0() {
     for protocol in [Some("http"), None] {
         let nodes = start_nodes();
@@ -68,7 +68,7 @@ fn a_lone_replica_exits_after_one_ttl_and_with_1_if_its_app_has_exited_with_0() 
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn after_each_failed_check_the_replica_hands_over_and_doctor_names_the_previous_log() {
     let liveness = r#"{"exec": {"command": ["false"]}, "periodSeconds": 1, "failureThreshold": 1}"#;
     let checks: [&[&str]; 2] = [
@@ -87,7 +87,7 @@ fn after_each_failed_check_the_replica_hands_over_and_doctor_names_the_previous_
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn after_a_failed_liveness_check_a_standby_serves_and_the_wrapper_exits_with_1() {
     let nodes = start_nodes();
     let probe = r#"{"exec": {"command": ["false"]}, "periodSeconds": 1}"#;
@@ -100,7 +100,7 @@ fn after_a_failed_liveness_check_a_standby_serves_and_the_wrapper_exits_with_1()
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_replica_stays_after_resign_and_after_a_lost_lock() {
     let (nodes, [a, b]) = Template { ttl: 2000, ..EXITING }.pair_of(Template::start_wrapper);
     a.command(&["resign"]);
@@ -117,7 +117,7 @@ fn the_replica_stays_after_resign_and_after_a_lost_lock() {
 
 /// The worker finishes its job before it exits, as those of Dramatiq and Huey do.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_worker_that_outlives_a_crashed_cmd_is_killed_within_2_s() {
     let nodes = start_nodes();
     let directory = TempDir::new();
@@ -134,7 +134,7 @@ fn a_worker_that_outlives_a_crashed_cmd_is_killed_within_2_s() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_setting_and_the_readiness_check_need_a_command() {
     let nodes = start_nodes();
     for (args, expected) in [

@@ -15,7 +15,7 @@ fn start_script(template: Template, identity: &str, nodes: &[String], script: &s
 
 /// The script stands for one that finds a stale PID file.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_server_that_keeps_exiting_with_0_gives_way_to_a_standby() {
     let nodes = start_nodes();
     let template = Template { args: &["--on-exit", "restart"], ..Template::LONG_TTL };
@@ -29,7 +29,7 @@ fn a_server_that_keeps_exiting_with_0_gives_way_to_a_standby() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_periodic_job_without_the_proxy_keeps_the_lock_and_has_no_fault() {
     let nodes = start_nodes();
     let template = Template { args: &["--on-exit", "restart"], protocol: None, ..Template::LONG_TTL };
@@ -41,7 +41,7 @@ fn a_periodic_job_without_the_proxy_keeps_the_lock_and_has_no_fault() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn resign_fails_and_names_the_exit_code_if_the_successors_app_exits() {
     for (protocol, to) in [(Some("http"), &["--to", "b"][..]), (Some("http"), &[]), (None, &["--to", "b"])] {
         let template = Template { protocol, ..RELEASING };
@@ -61,7 +61,7 @@ fn resign_fails_and_names_the_exit_code_if_the_successors_app_exits() {
 
 /// The timeout ends before the app's exit, and before the second in which a successor without the proxy may still fail.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn resign_with_a_short_timeout_does_not_succeed_before_the_successors_app_has_proved_itself() {
     let template = Template { protocol: None, ..RELEASING };
     let nodes = start_nodes();
@@ -74,7 +74,7 @@ fn resign_with_a_short_timeout_does_not_succeed_before_the_successors_app_has_pr
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn resign_succeeds_if_a_successor_without_the_proxy_keeps_running() {
     let (_nodes, [a, _b]) = Template { protocol: None, ..RELEASING }.pair_of(Template::start_wrapper);
     let output = resign_and_wait(&a, &["--to", "b", "--timeout", "15s"]);
@@ -82,7 +82,7 @@ fn resign_succeeds_if_a_successor_without_the_proxy_keeps_running() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn every_tool_names_the_exit_code_and_the_failures_of_a_crash_loop() {
     for protocol in [Some("http"), None] {
         let nodes = start_nodes();
@@ -98,7 +98,7 @@ fn every_tool_names_the_exit_code_and_the_failures_of_a_crash_loop() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn status_fails_from_the_second_round_of_a_start_that_is_too_slow() {
     let args = &["--proxy-startup-check", "/", "--app-grace", "8s"];
     let template = Template { args, app_env: &[("LOAD_MS", "600000")], ..Template::LONG_TTL };
@@ -115,7 +115,7 @@ fn status_fails_from_the_second_round_of_a_start_that_is_too_slow() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_startup_probe_gives_more_time_than_the_app_grace_and_lengthens_no_shutdown() {
     let nodes = start_nodes();
     let template = Template { args: &["--app-grace", "2s"], app_env: &[("OPEN_MS", "4000")], ..Template::DEFAULT };

@@ -24,7 +24,7 @@ fn leader_of(pods: &[Pod; 3]) -> &Pod {
 
 /// The bound is the TTL, and two back-offs of TTL/4 for standbys that split the votes.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn callers_are_served_within_one_and_a_half_ttls_of_a_frozen_leader() {
     let nodes = start_nodes();
     let pods = start_three(&nodes.urls());
@@ -49,7 +49,7 @@ fn callers_are_served_within_one_and_a_half_ttls_of_a_frozen_leader() {
 /// A host that stalls for half a second may cause a step-down at this TTL, so only `make soak` runs this. MINUTES sets
 /// the duration.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn request_load_causes_no_step_down() {
     let minutes = numeric_setting("MINUTES").unwrap_or(scale().pick(1, 30));
     let nodes = start_nodes();

@@ -88,7 +88,7 @@ fn pause(outcomes: &[Outcome], kind: &str) -> u64 {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_killed_app_fails_only_its_requests_in_flight() {
     let failed = measure("the app is killed for 1 s", |world| {
         world.leader.app().kill();
@@ -101,7 +101,7 @@ fn a_killed_app_fails_only_its_requests_in_flight() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_killed_sidecar_causes_no_overlap_or_duplicate() {
     measure("the leader's sidecar is killed", |world| {
         world.leader.sidecar.kill9();
@@ -111,7 +111,7 @@ fn a_killed_sidecar_causes_no_overlap_or_duplicate() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_frozen_leader_admits_nothing_after_its_deadline() {
     measure("the leader's sidecar is frozen", |world| {
         let has_proxy = world.leader.template.protocol.is_some();
@@ -126,7 +126,7 @@ fn a_frozen_leader_admits_nothing_after_its_deadline() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_leader_that_is_partitioned_from_the_nodes_holds_its_requests() {
     let failed = measure("the leader is partitioned from the Redis nodes", |world| {
         world.paths.iter().for_each(|path| path.set(Mode::Blackhole));
@@ -137,7 +137,7 @@ fn a_leader_that_is_partitioned_from_the_nodes_holds_its_requests() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_outage_of_all_nodes_within_the_hold_limit_fails_no_request() {
     let failed = measure("all Redis nodes are stopped", |world| {
         world.nodes.iter().for_each(Server::stop);
@@ -149,7 +149,7 @@ fn an_outage_of_all_nodes_within_the_hold_limit_fails_no_request() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_frozen_standby_fails_no_request() {
     let failed = measure("a standby's sidecar is frozen", |world| {
         world.standbys[0].sidecar.stop();
@@ -160,7 +160,7 @@ fn a_frozen_standby_fails_no_request() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_restarted_sidecar_recovers_its_lock_and_serves_the_held_requests() {
     let template = Template { ttl: 1500, grace: 200, ..Template::DEFAULT };
     let (_nodes, [mut leader, standby]) = template.pair();

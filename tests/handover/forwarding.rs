@@ -36,7 +36,7 @@ fn routez(pod: &Pod) -> u16 {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_standby_closes_only_connections_that_were_meant_for_the_leader_or_while_it_drains() {
     let (_nodes, [a, b]) = Template { args: &["--routing-delay", "1s"], ..Template::LONG_TTL }.pair();
     assert!(exchange(connect(&b)).is_some(), "a standby that has never led keeps connections");
@@ -59,7 +59,7 @@ fn a_standby_closes_only_connections_that_were_meant_for_the_leader_or_while_it_
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn no_request_on_a_kept_connection_to_a_standby_fails_in_handovers() {
     let (_nodes, [a, b, standby]) = pair_and_standby();
     let load = Load::start(&["client.go"], &standby.address(), 20);
@@ -94,7 +94,7 @@ fn send_bursts(pod: &Pod, is_over: &AtomicBool) -> u32 {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn no_request_on_a_busy_connection_to_a_standby_fails_in_handovers() {
     let (_nodes, [a, b, standby]) = pair_and_standby();
     let is_over = AtomicBool::new(false);
@@ -125,7 +125,7 @@ fn no_request_on_a_busy_connection_to_a_standby_fails_in_handovers() {
 
 /// Without the revocation, the step-down would wait 500 ms for the standby's idle limit.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_unused_standing_admission_does_not_delay_a_handover() {
     let (_nodes, [a, b]) = Template { args: &["--routing-delay", "0s"], ..Template::LONG_TTL }.pair();
     let mut quickest = u64::MAX;
@@ -142,7 +142,7 @@ fn an_unused_standing_admission_does_not_delay_a_handover() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_kept_connection_sends_no_request_to_a_leader_that_is_frozen_or_gone() {
     let faults: [fn(&Pod); 2] = [|pod| pod.sidecar.stop(), |pod| _ = pod.sidecar.kill9()];
     for fault in faults {
@@ -157,7 +157,7 @@ fn a_kept_connection_sends_no_request_to_a_leader_that_is_frozen_or_gone() {
 
 /// The listener stands in for a leader that rejects every call, and counts them.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn one_probe_serves_all_held_requests() {
     const HELD: u8 = 200;
     const WATCHED: Duration = Duration::from_secs(1);
@@ -194,7 +194,7 @@ fn one_probe_serves_all_held_requests() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_standby_that_reaches_neither_the_backend_nor_the_leader_fails_routez() {
     let nodes = start_nodes();
     let (paths, urls) = Proxy::before(&nodes);
@@ -218,7 +218,7 @@ fn a_standby_that_reaches_neither_the_backend_nor_the_leader_fails_routez() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_ports_stay_open_for_the_routing_delay_after_sigterm() {
     let (_nodes, [a, b]) = Template { args: &["--routing-delay", "3s"], ..Template::DEFAULT }.pair();
     let began = boot_ms();

@@ -11,7 +11,7 @@ use crate::journal::{Journal, wait_for_start};
 use crate::pod::{NODE_JS, Template};
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_release_waits_for_local_and_forwarded_requests() {
     for is_forwarded in [false, true] {
         let (_nodes, [a, b]) = Template::DEFAULT.pair();
@@ -34,7 +34,7 @@ fn the_release_waits_for_local_and_forwarded_requests() {
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn a_stream_stays_open_while_the_app_owes_an_answer() {
     let (_nodes, [a, b]) = Template { app: NODE_JS, protocol: Some("tcp"), ..Template::LONG_TTL }.pair();
     let mut idle = kept_connection(&a);
@@ -49,7 +49,7 @@ fn a_stream_stays_open_while_the_app_owes_an_answer() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_request_is_cut_after_the_stop_timeout() {
     let (_nodes, [a, b]) = Template { args: &["--stop-timeout", "1500ms"], ..Template::DEFAULT }.pair();
     let mut endless = Post::send_on(connect(&a), 600_000, 10);
@@ -64,7 +64,7 @@ fn a_request_is_cut_after_the_stop_timeout() {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root, strace"]
 fn a_hung_election_admits_nothing_after_its_deadline_with_strace_as_root() {
     let (_nodes, [a, b]) = Template { args: &["--stop-timeout", "1s"], ..Template::DEFAULT }.pair();
     let kept = kept_connection(&a);

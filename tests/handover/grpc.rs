@@ -19,26 +19,26 @@ use crate::service::Service;
 const GRPC: Template = Template { app: "proxy-app work", protocol: Some("tcp"), ..Template::LONG_TTL };
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn no_call_of_a_go_client_fails_repeats_or_overlaps() {
     hand_over_repeatedly("grpc-go", go);
 }
 
 #[test]
-#[ignore = "needs grpcio"]
+#[ignore = "needs grpc-libraries"]
 fn no_call_of_a_python_client_fails_repeats_or_overlaps() {
     hand_over_repeatedly("Python grpcio", || script("client.py"));
 }
 
 #[test]
-#[ignore = "needs grpc-js"]
+#[ignore = "needs grpc-libraries"]
 fn no_call_of_a_node_js_client_fails_repeats_or_overlaps() {
     hand_over_repeatedly("grpc-js", || script("client.cjs"));
 }
 
 /// The Service lags, so the client reconnects to the former leader, which forwards its calls until it stops.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn no_call_fails_when_a_standby_that_forwards_it_stops() {
     let (_nodes, pods) = GRPC.pair();
     let [a, b] = &pods;
@@ -56,7 +56,7 @@ fn no_call_fails_when_a_standby_that_forwards_it_stops() {
 
 /// The client sends its calls only after the app's SETTINGS, so the proxy sees none of them.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn no_call_fails_on_a_connection_that_a_stalled_app_has_not_answered() {
     let (_nodes, pods) = GRPC.pair();
     let leader = &pods[0];
@@ -72,20 +72,20 @@ fn no_call_fails_on_a_connection_that_a_stalled_app_has_not_answered() {
 }
 
 #[test]
-#[ignore = "needs grpcio and grpc-js"]
+#[ignore = "needs grpc-libraries"]
 fn no_handler_of_a_python_server_overlaps_after_its_deadline() {
     hand_over_at_deadlines("Python grpcio", "server.py");
 }
 
 #[test]
-#[ignore = "needs grpc-js"]
+#[ignore = "needs grpc-libraries"]
 fn no_handler_of_a_node_js_server_overlaps_after_its_deadline() {
     hand_over_at_deadlines("grpc-js", "server.cjs");
 }
 
 /// Node.js answers a GOAWAY with its own, at which hypercorn would drop the open calls.
 #[test]
-#[ignore = "needs grpc-js and hypercorn"]
+#[ignore = "needs grpc-libraries"]
 fn no_call_of_a_node_js_client_to_hypercorn_fails() {
     let (_nodes, pods) = Template { app: "asgi_server.py", ..GRPC }.pair_of(start_pod);
     let count = scale().pick(10, 100);
@@ -103,7 +103,7 @@ fn no_call_of_a_node_js_client_to_hypercorn_fails() {
 
 /// gRPC gives up a connection attempt after 20 s, and then fails the calls that do not wait for a ready channel.
 #[test]
-#[ignore = "needs Go and grpcio"]
+#[ignore = "needs go, grpc-libraries"]
 fn only_a_python_client_that_waits_for_ready_outlasts_a_start_of_23_s() {
     let nodes = start_nodes();
     let start_after = |identity, seconds: u8| {

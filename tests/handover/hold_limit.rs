@@ -29,7 +29,7 @@ fn assert_no_request_fails(leader: Template, standby: Template, begin: impl FnOn
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_standby_outwaits_the_longer_drain_of_a_leader_that_resigns_or_stops() {
     let patient = Template { args: &["--proxy-drain-timeout", "4s", "--routing-delay", "0s"], ..HASTY };
     let endings: [fn(&Pod); 2] = [|pod| drop(pod.resign()), |pod| pod.sidecar.term()];
@@ -43,7 +43,7 @@ fn a_standby_outwaits_the_longer_drain_of_a_leader_that_resigns_or_stops() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_leader_and_a_standby_outwait_a_handover_delay() {
     let args = &["--handover-delay", "4s", "--stop-timeout", "100ms"];
     assert_no_request_fails(Template { args, ..HASTY }, HASTY, |a| {
@@ -53,7 +53,7 @@ fn the_leader_and_a_standby_outwait_a_handover_delay() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_replica_without_a_startup_check_outwaits_that_of_its_successor() {
     let nodes = start_nodes();
     let a = HASTY.start("a", &nodes.urls());
@@ -101,13 +101,13 @@ fn assert_exit_without_successor(what: &str, count: usize, stop: fn(&Pod)) {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_last_replica_under_load_exits_a_ttl_after_sigterm() {
     assert_exit_without_successor("SIGTERM", 1, |pod| pod.sidecar.term());
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_last_replica_under_load_exits_a_ttl_after_its_app_has_crashed() {
     assert_exit_without_successor("a crash of the app", 1, |pod| {
         pod.kill_app();
@@ -115,7 +115,7 @@ fn a_last_replica_under_load_exits_a_ttl_after_its_app_has_crashed() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn replicas_that_stop_together_under_load_exit_after_a_ttl() {
     assert_exit_without_successor("three replicas", 3, |pod| pod.sidecar.term());
 }

@@ -12,7 +12,7 @@ use crate::nodes::{lock, start_nodes};
 use crate::pod::{Template, last_release};
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn nothing_is_sent_to_a_holder_that_is_stepping_down() {
     let (_nodes, [a, b]) = Template::DEFAULT.pair();
     let (kept, mut slow) = (kept_connection(&a), Post::begin(&a, &a, 0));
@@ -29,7 +29,7 @@ fn nothing_is_sent_to_a_holder_that_is_stepping_down() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn nothing_is_sent_to_a_leader_whose_app_is_down() {
     let (_nodes, [mut a, b]) = Template::DEFAULT.pair();
     a.app().kill();
@@ -43,7 +43,7 @@ fn nothing_is_sent_to_a_leader_whose_app_is_down() {
 /// A successor with a low priority acquires the lock after the other replicas have seen it free. They would notice it
 /// only at their next regular lock check, about half a TTL later.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_held_request_triggers_lock_checks() {
     let template = Template { ttl: 8000, args: &["--priority", "low"], ..Template::DEFAULT };
     let (_nodes, [a, b]) = template.pair();
@@ -60,7 +60,7 @@ fn a_held_request_triggers_lock_checks() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_held_request_is_dropped_when_its_client_leaves() {
     for protocol in ["http", "tcp"] {
         let (nodes, pods) = Template { protocol: Some(protocol), ..Template::DEFAULT }.pair();
@@ -90,7 +90,7 @@ fn a_held_request_is_dropped_when_its_client_leaves() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn without_a_leader_a_request_gets_503_after_the_hold_limit() {
     let template = Template { args: &["--stop-timeout", "1s"], ..Template::DEFAULT };
     let (_nodes, [a, b]) = template.pair();
@@ -109,7 +109,7 @@ fn without_a_leader_a_request_gets_503_after_the_hold_limit() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn resign_to_moves_the_requests_to_the_named_replica() {
     let (nodes, [a, b]) = Template::DEFAULT.pair();
     // Without the reservation, its priority would make it lose.
@@ -129,7 +129,7 @@ fn resign_to_moves_the_requests_to_the_named_replica() {
 }
 
 #[test]
-#[ignore = "needs Go and an earlier release"]
+#[ignore = "needs go, release"]
 fn a_sidecar_of_the_last_release_without_the_proxy_shares_an_election_with_it() {
     let (nodes, template) = (start_nodes(), Template::DEFAULT);
     let options = ReplicaOptions::new(&lock(), "old", &nodes.urls()).binary(last_release());

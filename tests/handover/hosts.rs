@@ -180,43 +180,43 @@ fn restart_all_and_kill_the_app(
 }
 
 #[test]
-#[ignore = "needs Go and HAProxy"]
+#[ignore = "needs go, haproxy"]
 fn sidecars_behind_haproxy() {
     restart_all_and_kill_the_app("sidecars behind HAProxy", start_sidecar, haproxy);
 }
 
 #[test]
-#[ignore = "needs Go and HAProxy"]
+#[ignore = "needs go, haproxy"]
 fn wrappers_behind_haproxy() {
     restart_all_and_kill_the_app("wrappers behind HAProxy", start_wrapper, haproxy);
 }
 
 #[test]
-#[ignore = "needs Go and nginx"]
+#[ignore = "needs go, nginx"]
 fn sidecars_behind_nginx() {
     restart_all_and_kill_the_app("sidecars behind nginx", start_sidecar, nginx);
 }
 
 #[test]
-#[ignore = "needs Go and nginx"]
+#[ignore = "needs go, nginx"]
 fn wrappers_behind_nginx() {
     restart_all_and_kill_the_app("wrappers behind nginx", start_wrapper, nginx);
 }
 
 #[test]
-#[ignore = "needs Go and Caddy"]
+#[ignore = "needs caddy, go"]
 fn sidecars_behind_caddy() {
     restart_all_and_kill_the_app("sidecars behind Caddy", start_sidecar, caddy);
 }
 
 #[test]
-#[ignore = "needs Go and Caddy"]
+#[ignore = "needs caddy, go"]
 fn wrappers_behind_caddy() {
     restart_all_and_kill_the_app("wrappers behind Caddy", start_wrapper, caddy);
 }
 
 #[test]
-#[ignore = "needs Go and HAProxy"]
+#[ignore = "needs go, haproxy"]
 fn new_tcp_connections_behind_haproxy_wait_for_the_successor() {
     let nodes = start_nodes();
     let start = |identity| {
@@ -244,7 +244,7 @@ fn new_tcp_connections_behind_haproxy_wait_for_the_successor() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_host_without_the_shared_directory_never_starts_the_app() {
     let (nodes, mount_point, shared) = (start_nodes(), TempDir::new(), TempDir::new());
     let unmounted = start_unit(HOST, "a", &nodes.urls(), &mount_point.join(".shared"));
@@ -263,7 +263,7 @@ fn a_host_without_the_shared_directory_never_starts_the_app() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_unit_allows_the_longest_shutdown() {
     let nodes = start_nodes();
     let pod = start_wrapper("a", &nodes.urls());

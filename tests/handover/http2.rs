@@ -164,7 +164,7 @@ fn whole(stream: u32) -> [Frame; 2] {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_release_waits_for_an_open_call_and_a_later_one_never_reaches_the_app() {
     for route in [Route::Leader, Route::Standby] {
         let mut scene = Scene::open(PATIENT, route);
@@ -188,7 +188,7 @@ fn the_release_waits_for_an_open_call_and_a_later_one_never_reaches_the_app() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_client_that_never_acknowledges_gets_the_final_goaway() {
     let mut scene = Scene::open(PATIENT, Route::Leader);
     scene.a.resign();
@@ -199,7 +199,7 @@ fn a_client_that_never_acknowledges_gets_the_final_goaway() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_client_whose_preface_follows_the_step_down_gets_goaway() {
     let mut scene = Scene::connect(PATIENT, Route::Standby);
     scene.a.resign();
@@ -227,7 +227,7 @@ fn draining_with_one_call() -> Scene {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_cancelled_call_keeps_the_lock_for_a_second() {
     let mut scene = draining_with_one_call();
     let cancelled = boot_ms();
@@ -239,7 +239,7 @@ fn a_cancelled_call_keeps_the_lock_for_a_second() {
 
 /// A gRPC server answers like this at a call's deadline, while the handler runs on.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_response_without_data_keeps_the_lock_for_a_second() {
     let mut scene = draining_with_one_call();
     let answered = boot_ms();
@@ -250,7 +250,7 @@ fn a_response_without_data_keeps_the_lock_for_a_second() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_response_with_data_does_not_keep_the_lock() {
     let mut scene = draining_with_one_call();
     let answered = boot_ms();
@@ -261,7 +261,7 @@ fn a_response_with_data_does_not_keep_the_lock() {
 
 /// Node.js answers a GOAWAY with its own, at which hypercorn and grpclib drop their open calls.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_clients_goaway_reaches_the_app_only_at_rest_or_with_an_error() {
     for route in [Route::Leader, Route::Standby] {
         let mut scene = Scene::open(PATIENT, route);
@@ -279,7 +279,7 @@ fn a_clients_goaway_reaches_the_app_only_at_rest_or_with_an_error() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_cut_call_keeps_the_lock_for_another_second() {
     let mut scene = Scene::open(Template { args: &["--proxy-drain-timeout", "1s"], ..PATIENT }, Route::Leader);
     scene.request(&whole(1));
@@ -292,7 +292,7 @@ fn a_cut_call_keeps_the_lock_for_another_second() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_release_waits_for_the_settings_of_a_stalled_app() {
     let mut scene = Scene::accepted_by(accept_silently, PATIENT, Route::Standby);
     scene.request(&[Frame::settings()]);
@@ -306,7 +306,7 @@ fn the_release_waits_for_the_settings_of_a_stalled_app() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_connection_without_a_preface_is_reset_and_logged() {
     // The app has sent its SETTINGS on the first connection, and nothing on the second.
     let scene = Scene::connect(PATIENT, Route::Leader);
@@ -324,7 +324,7 @@ fn a_connection_without_a_preface_is_reset_and_logged() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_pushed_stream_is_closed_and_logged() {
     let mut scene = Scene::open(PATIENT, Route::Leader);
     scene.request(&whole(1));
@@ -336,7 +336,7 @@ fn a_pushed_stream_is_closed_and_logged() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_call_whose_trailers_follow_a_refused_call_is_cut_and_logged() {
     let mut scene = Scene::open(IMPATIENT, Route::Leader);
     scene.request(&[Frame::headers(1, 0)]);
@@ -350,7 +350,7 @@ fn a_call_whose_trailers_follow_a_refused_call_is_cut_and_logged() {
 
 /// Go's clients open spare connections, and close those that they do not need.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_held_connection_that_closes_unused_is_not_logged_as_a_failure() {
     let nodes = start_nodes();
     let pod = PATIENT.start_without_app("a", &nodes.urls());
@@ -367,7 +367,7 @@ fn a_held_connection_that_closes_unused_is_not_logged_as_a_failure() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn old_calls_get_a_second_and_are_then_cut_and_logged() {
     let mut scene = Scene::open(IMPATIENT, Route::Leader);
     scene.request(&[whole(1), whole(3)].concat());
@@ -391,7 +391,7 @@ fn old_calls_get_a_second_and_are_then_cut_and_logged() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_deadline_cuts_a_young_call() {
     let mut scene = Scene::open(Template { ttl: 3000, ..PATIENT }, Route::Leader);
     scene.request(&whole(1));
@@ -403,7 +403,7 @@ fn the_deadline_cuts_a_young_call() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_client_that_reads_late_and_keeps_sending_gets_its_last_response() {
     let mut scene = draining_with_one_call();
     let response = [Frame::headers(1, 0), Frame::data(1, END_STREAM, 16_000)];
@@ -418,7 +418,7 @@ fn a_client_that_reads_late_and_keeps_sending_gets_its_last_response() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_standby_and_the_leader_drain_one_connection_together() {
     let mut scene = Scene::open(PATIENT, Route::Standby);
     scene.request(&whole(1));
@@ -456,7 +456,7 @@ fn stopping_standby(response: &[Frame]) -> Scene {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_stopping_standby_finishes_a_call_that_outlasts_the_drain_timeout() {
     let mut scene = stopping_standby(&[]);
     let_time_pass("a streaming call would have been cut", Duration::from_millis(STREAM_LIMIT + 500));
@@ -467,7 +467,7 @@ fn a_stopping_standby_finishes_a_call_that_outlasts_the_drain_timeout() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_stopping_standby_does_not_wait_for_a_streaming_call() {
     let mut scene = stopping_standby(&[Frame::headers(1, 0), Frame::data(1, 0, 10)]);
     // At the end of the shutdown, the client would get a reset instead.
@@ -476,7 +476,7 @@ fn a_stopping_standby_does_not_wait_for_a_streaming_call() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_stopping_standby_cuts_an_unanswered_call_at_the_shutdown_limit() {
     let scene = stopping_standby(&[]);
     assert_eq!(scene.b.sidecar.wait_exit(SOON), 0);

@@ -140,25 +140,25 @@ fn lose_the_quorum(nodes: &Servers, [leader, _]: &[Pod; 2]) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn http_transfers_are_cut_before_the_successor_is_elected() {
     step_down_during_transfers("http", resign);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn tcp_transfers_are_cut_before_the_successor_is_elected() {
     step_down_during_transfers("tcp", resign);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn http_transfers_are_cut_before_the_deadline() {
     step_down_during_transfers("http", lose_the_quorum);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn tcp_transfers_are_cut_before_the_deadline() {
     step_down_during_transfers("tcp", lose_the_quorum);
 }

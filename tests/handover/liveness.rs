@@ -75,27 +75,27 @@ fn assert_replaced(what: &str, template: Template, inject: fn(&Pod)) -> (Servers
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_app_that_deadlocks_is_replaced_and_every_tool_says_why() {
     let (nodes, [a, _b]) = assert_replaced("deadlocks", UNRELIABLE, deadlock);
     assert_every_tool_names(&a, &nodes, &["--liveness-check fails: no answer within 1s", "timeoutSeconds"]);
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_suspended_app_is_replaced() {
     assert_replaced("gets SIGSTOP", UNRELIABLE, suspend);
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_app_that_answers_500_is_replaced_without_the_proxy_too() {
     let (nodes, [a, _b]) = assert_replaced("answers 500", Template { protocol: None, ..UNRELIABLE }, fail_checks);
     assert_every_tool_names(&a, &nodes, &["--liveness-check fails: status 500", "failureThreshold"]);
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_app_that_fails_one_check_fewer_than_the_threshold_keeps_leading() {
     let (_nodes, [a, _b]) = UNRELIABLE.pair_of(start_probed);
     wait_for_checks(&a, 2);
@@ -108,7 +108,7 @@ fn an_app_that_fails_one_check_fewer_than_the_threshold_keeps_leading() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_lone_replica_starts_its_hung_app_again() {
     let nodes = start_nodes();
     let a = start_probed(Template { ttl: 2000, ..UNRELIABLE }, "a", &nodes.urls());
@@ -119,7 +119,7 @@ fn a_lone_replica_starts_its_hung_app_again() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_hung_check_delays_no_extend_gets_no_settings_and_is_killed_at_the_step_down() {
     let directory = TempDir::new();
     let script = directory.write("check", "env >\"$0.env\"; sleep 600 & echo $! >\"$0.pid\"; wait");
@@ -145,7 +145,7 @@ fn a_hung_check_delays_no_extend_gets_no_settings_and_is_killed_at_the_step_down
 
 /// The kubelet discards the result of a probe that it cannot run.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_check_that_cannot_be_run_is_logged_and_stops_no_app() {
     let nodes = start_nodes();
     let probe = r#"{"exec": {"command": ["/nonexistent/curl"]}, "periodSeconds": 1, "failureThreshold": 1}"#;
@@ -169,7 +169,7 @@ fn a_grpc_probe_is_rejected() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_startup_check_passes_with_a_redirect_and_the_health_check_does_not() {
     let nodes = start_nodes();
     let replica = UNRELIABLE.replica("a", &nodes.urls()).args(["--proxy-startup-check", "/"]);
@@ -184,7 +184,7 @@ fn a_startup_check_passes_with_a_redirect_and_the_health_check_does_not() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_app_that_closes_its_port_and_then_exits_keeps_its_exit_code() {
     let nodes = start_nodes();
     let template = Template { args: &["--routing-delay", "0s"], ..UNRELIABLE };
@@ -196,7 +196,7 @@ fn an_app_that_closes_its_port_and_then_exits_keeps_its_exit_code() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_hung_app_gets_its_signal_at_once_although_a_request_is_unanswered() {
     let template = Template { args: &["--stop-timeout", "300s"], ..UNRELIABLE };
     let (_nodes, [a, b]) = template.pair_of(start_probed);
@@ -213,7 +213,7 @@ fn a_hung_app_gets_its_signal_at_once_although_a_request_is_unanswered() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn after_a_failed_check_the_probes_shorter_termination_grace_period_applies() {
     let nodes = start_nodes();
     let directory = TempDir::new();
@@ -231,7 +231,7 @@ fn after_a_failed_check_the_probes_shorter_termination_grace_period_applies() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn status_fails_with_the_cause_while_a_liveness_check_fails_and_while_the_app_is_stopped() {
     let nodes = start_nodes();
     let directory = TempDir::new();
@@ -254,7 +254,7 @@ fn status_fails_with_the_cause_while_a_liveness_check_fails_and_while_the_app_is
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn replicas_whose_apps_always_fail_their_check_pause_longer_each_time() {
     let probe = r#"{"exec": {"command": ["false"]}, "failureThreshold": 1}"#;
     let nodes = start_nodes();
@@ -272,7 +272,7 @@ fn replicas_whose_apps_always_fail_their_check_pause_longer_each_time() {
 
 /// A write lease makes every `open` and `exec` of the file wait, as a stalled network file system does.
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn a_check_whose_program_cannot_be_loaded_times_out_and_the_app_is_replaced() {
     const HOLD_LEASE: &str = "import fcntl, os, signal, sys; signal.signal(signal.SIGIO, signal.SIG_IGN); \
         fcntl.fcntl(os.open(sys.argv[1], os.O_RDONLY), fcntl.F_SETLEASE, fcntl.F_WRLCK); \

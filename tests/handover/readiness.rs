@@ -32,7 +32,7 @@ fn start_probed(template: Template, replica: ReplicaOptions, tcp_checks: &[&str]
 
 /// The app answers 503 while it loads, as Prometheus does while it replays its log.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_app_that_is_alive_but_not_ready_for_three_start_budgets_is_started_once() {
     let nodes = start_nodes();
     let template = Template { app_env: &[("LOAD_MS", "12000")], ..QUICK };
@@ -50,7 +50,7 @@ fn an_app_that_is_alive_but_not_ready_for_three_start_budgets_is_started_once() 
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn with_all_three_probes_no_request_reaches_an_app_that_is_not_ready() {
     let template = Template { app_env: &[("LOAD_MS", "3000")], ..Template::LONG_TTL };
     let (_nodes, [a, b]) = template.pair_of(|template, identity, nodes| {
@@ -66,7 +66,7 @@ fn with_all_three_probes_no_request_reaches_an_app_that_is_not_ready() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn without_the_proxy_status_on_the_leaders_host_shows_the_readiness_check() {
     let nodes = start_nodes();
     let template = Template { app_env: &[("LOAD_MS", "600000")], protocol: None, ..QUICK };
@@ -77,7 +77,7 @@ fn without_the_proxy_status_on_the_leaders_host_shows_the_readiness_check() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_app_that_hangs_before_it_is_ready_fails_its_liveness_check() {
     let nodes = start_nodes();
     let ports = Ports::claim();
@@ -95,7 +95,7 @@ fn an_app_that_hangs_before_it_is_ready_fails_its_liveness_check() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_worker_that_passes_its_checks_is_not_stopped_for_a_port_that_it_never_opens() {
     let passing = r#"{"exec": {"command": ["true"]}, "periodSeconds": 1, "timeoutSeconds": 20}"#;
     let nodes = start_nodes();
@@ -108,7 +108,7 @@ fn a_worker_that_passes_its_checks_is_not_stopped_for_a_port_that_it_never_opens
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn checks_slow_down_during_a_start_and_liveness_waits_for_its_initial_delay() {
     const DELAY: u64 = 6000;
     let nodes = start_nodes();
@@ -136,7 +136,7 @@ fn checks_slow_down_during_a_start_and_liveness_waits_for_its_initial_delay() {
 
 /// The successor's check has no result for longer than the second in which a CMD without one may still fail.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn without_the_proxy_resign_waits_for_the_successors_startup_check() {
     let nodes = start_nodes();
     let template = Template { protocol: None, ..QUICK };

@@ -97,13 +97,13 @@ fn assert_recovers(protocol: &'static str) {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn an_app_with_a_small_backlog_recovers_on_an_http_port() {
     assert_recovers("http");
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn an_app_with_a_small_backlog_recovers_on_a_tcp_port() {
     assert_recovers("tcp");
 }

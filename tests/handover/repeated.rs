@@ -10,13 +10,13 @@ use crate::pod::{GO, NODE_JS, Pod, Template};
 use crate::service::Service;
 
 #[test]
-#[ignore = "needs Go, Node.js, Python and curl"]
+#[ignore = "needs curl, go, node, python"]
 fn no_request_to_a_go_app_fails_repeats_or_overlaps() {
     hand_over_repeatedly("Go", GO);
 }
 
 #[test]
-#[ignore = "needs Go, Node.js, Python and curl"]
+#[ignore = "needs curl, go, node, python"]
 fn no_request_to_a_node_js_app_fails_repeats_or_overlaps() {
     hand_over_repeatedly("Node.js", NODE_JS);
 }

@@ -12,7 +12,7 @@ use crate::pod::{Pod, Template};
 const ENDLESS: u64 = 600_000;
 
 #[test]
-#[ignore = "needs Go and curl"]
+#[ignore = "needs curl, go"]
 fn curl_does_not_resend_a_post_after_a_crash_of_the_app_or_a_cut() {
     let (_nodes, [mut a, b]) = Template { args: &["--stop-timeout", "1s"], ..Template::LONG_TTL }.pair();
     let crashed = begin_on_reused_connection(&a, ENDLESS);
@@ -31,7 +31,7 @@ fn curl_does_not_resend_a_post_after_a_crash_of_the_app_or_a_cut() {
 
 /// The responses are waiting in the sockets when the leader resumes, and race with the cut.
 #[test]
-#[ignore = "needs Go and curl"]
+#[ignore = "needs curl, go"]
 fn curl_does_not_resend_a_post_that_is_answered_while_the_leader_is_frozen() {
     let (_nodes, [a, b]) = Template::DEFAULT.pair();
     let curls = [(); 8].map(|()| begin_on_reused_connection(&a, a.template.ttl));

@@ -33,7 +33,7 @@ impl Ends {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_app_sees_a_reset_when_the_client_resets_an_upload() {
     let (_nodes, pods) = TCP.pair_of(Template::start_without_app);
     let listener = listen(&pods[0]);
@@ -46,7 +46,7 @@ fn the_app_sees_a_reset_when_the_client_resets_an_upload() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_client_sees_a_reset_when_the_app_resets_a_download() {
     let (_nodes, pods) = TCP.pair_of(Template::start_without_app);
     let listener = listen(&pods[0]);
@@ -59,7 +59,7 @@ fn the_client_sees_a_reset_when_the_app_resets_a_download() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_client_sees_a_reset_when_a_handover_cuts_a_download() {
     let (_nodes, pods) = TCP.pair_of(Template::start_without_app);
     let listener = listen(&pods[0]);

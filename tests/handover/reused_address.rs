@@ -16,13 +16,13 @@ use crate::pod::{Ports, Template, last_release};
 const SEVERAL_CALLS: Duration = Duration::from_secs(1);
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn another_workloads_leader_at_the_holders_address_gets_no_request() {
     replace_the_leader_with_another_workloads(binary());
 }
 
 #[test]
-#[ignore = "needs Go and an earlier release"]
+#[ignore = "needs go, release"]
 fn another_workloads_leader_of_the_last_release_gets_no_request() {
     replace_the_leader_with_another_workloads(last_release());
 }

@@ -16,7 +16,7 @@ const LOADING: Template = Template {
 };
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_child_gets_no_request_until_its_startup_check_passes_after_each_election_and_restart() {
     let (_nodes, [a, b]) = LOADING.pair_of(Template::start_wrapper);
     let callers = at_fixed_rate(&[a.address(), b.address()], 20);
@@ -32,7 +32,7 @@ fn a_child_gets_no_request_until_its_startup_check_passes_after_each_election_an
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_sidecar_checks_an_app_again_that_has_restarted_between_two_requests() {
     let args = &["--proxy-startup-check", "/", "--app-detect", "off"];
     // `/readyz` shows the reason only while the app loads, which has to outlast a stall of the host.
@@ -49,7 +49,7 @@ fn a_sidecar_checks_an_app_again_that_has_restarted_between_two_requests() {
 
 /// The hold limit for a handover is 2 s + 100 ms + 100 ms + 250 ms.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn requests_outwait_the_hold_limit_while_a_child_has_not_opened_its_port() {
     let args = &["--stop-timeout", "100ms", "--routing-delay", "0s"];
     let template = Template { args, app_env: &[("OPEN_MS", "4000")], ..Template::DEFAULT };
@@ -60,7 +60,7 @@ fn requests_outwait_the_hold_limit_while_a_child_has_not_opened_its_port() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_leader_whose_startup_check_never_passes_hands_over_its_held_requests() {
     let nodes = start_nodes();
     let args = &["--proxy-startup-check", "/", "--app-grace", "3s"];
@@ -80,7 +80,7 @@ fn a_leader_whose_startup_check_never_passes_hands_over_its_held_requests() {
 
 /// A step-down would kill the child, so an app that needs longer than `--app-grace` would start on no replica.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn without_a_check_a_child_may_take_longer_than_the_app_grace_to_open_its_port() {
     let template = Template { args: &["--app-grace", "2s"], app_env: &[("OPEN_MS", "4000")], ..Template::DEFAULT };
     let (_nodes, [a, b]) = template.pair_of(Template::start_wrapper);
@@ -90,7 +90,7 @@ fn without_a_check_a_child_may_take_longer_than_the_app_grace_to_open_its_port()
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn resign_waits_until_the_successor_serves() {
     let template = Template { app_env: &[("LOAD_MS", "3000")], ..LOADING };
     let (_nodes, [a, b]) = template.pair_of(Template::start_wrapper);
@@ -103,7 +103,7 @@ fn resign_waits_until_the_successor_serves() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_health_check_that_waits_for_the_child_is_explained() {
     let nodes = start_nodes();
     let args = &["--app-ready", "file:/nonexistent/written-by-the-child", "--app-ready-every", "100ms"];

@@ -28,7 +28,7 @@ struct Exchange {
 }
 
 #[test]
-#[ignore = "needs Node.js and curl"]
+#[ignore = "needs curl, node"]
 fn a_request_over_tls_does_not_overlap_the_successor() {
     // On a new connection, the app's session tickets can follow the request. On a reused one, curl would send it again.
     let exchanges = [
@@ -40,7 +40,7 @@ fn a_request_over_tls_does_not_overlap_the_successor() {
 }
 
 #[test]
-#[ignore = "needs Node.js and curl"]
+#[ignore = "needs curl, node"]
 fn a_request_over_http_2_does_not_overlap_the_successor() {
     // curl 7.88 cannot reuse a connection with `--http2-prior-knowledge`.
     let exchanges = ["answer=chunks", ""].map(|query| Exchange { query, connection: Connection::New });
@@ -48,7 +48,7 @@ fn a_request_over_http_2_does_not_overlap_the_successor() {
 }
 
 #[test]
-#[ignore = "needs Node.js and curl"]
+#[ignore = "needs curl, node"]
 fn a_post_with_an_event_stream_does_not_overlap_the_successor() {
     let exchanges = [Connection::Reused, Connection::New].map(|it| Exchange { query: "answer=events", connection: it });
     hand_over_during_requests("an event stream", HTTP, &exchanges);
@@ -90,7 +90,7 @@ fn hand_over_during_requests(name: &str, template: Template, exchanges: &[Exchan
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn a_stream_passes_nothing_to_the_app_after_the_step_down() {
     let (_nodes, [a, b]) = TCP.pair();
     // The client sent last on these connections, so they stay open during the step-down.
@@ -109,7 +109,7 @@ fn a_stream_passes_nothing_to_the_app_after_the_step_down() {
 
 /// Such clients ship logs or metrics, and cannot notice a loss.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn tcp_clients_that_write_and_close_during_a_handover_lose_nothing() {
     const CLIENTS: usize = 200;
     let (_nodes, pods) = Template { protocol: Some("tcp"), ..Template::LONG_TTL }.pair();
@@ -131,7 +131,7 @@ fn tcp_clients_that_write_and_close_during_a_handover_lose_nothing() {
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn an_idle_websocket_adds_no_pause() {
     let count = scale().pick(1, 100);
     let (_nodes, pods) = HTTP.pair();

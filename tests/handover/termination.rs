@@ -13,7 +13,7 @@ use crate::pod::Template;
 const ROUTING_DELAY: Duration = Duration::from_secs(5);
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_hooks_delay_the_apps_sigterm_until_its_requests_have_ended() {
     let (_nodes, [a, b]) = Template::DEFAULT.pair();
     let mut slow = Post::begin(&a, &a, 0);
@@ -30,7 +30,7 @@ fn the_hooks_delay_the_apps_sigterm_until_its_requests_have_ended() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn drain_with_handover_forwards_until_the_service_has_forgotten_the_pod() {
     let (_nodes, [a, b]) = Template::DEFAULT.pair();
     let began = boot_ms();
@@ -46,7 +46,7 @@ fn drain_with_handover_forwards_until_the_service_has_forgotten_the_pod() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_apps_hook_alone_changes_nothing() {
     let (_nodes, [a, b]) = Template::DEFAULT.pair();
     let (before, began) = (Post::send(&b).assert_served_by(&a), boot_ms());
@@ -56,7 +56,7 @@ fn the_apps_hook_alone_changes_nothing() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_leader_finishes_its_running_and_held_requests_after_sigterm() {
     let (_nodes, [a, b]) = Template::DEFAULT.pair();
     let (mut idle, mut slow) = (kept_connection(&a), Post::begin(&a, &a, 0));
@@ -74,7 +74,7 @@ fn a_leader_finishes_its_running_and_held_requests_after_sigterm() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn sigterm_alone_hands_over_after_the_requests_in_flight() {
     let (_nodes, [a, b]) = Template::DEFAULT.pair();
     let mut slow = Post::begin(&b, &a, 300);
@@ -89,7 +89,7 @@ fn sigterm_alone_hands_over_after_the_requests_in_flight() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_standby_finishes_its_forwarded_requests_after_sigterm() {
     let (_nodes, [a, b]) = Template::DEFAULT.pair();
     let mut forwarded = Post::begin(&b, &a, 1500);

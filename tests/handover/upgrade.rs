@@ -7,7 +7,7 @@ use crate::pod::{Ports, Template, last_release};
 use crate::rollout::{Version, there_and_back};
 
 #[test]
-#[ignore = "needs Go and an earlier release"]
+#[ignore = "needs go, release"]
 fn a_rollout_from_the_last_release_and_back_fails_no_request() {
     let template = Template::LONG_TTL;
     let nodes = start_nodes();

@@ -10,7 +10,7 @@ use crate::pod::{Pod, Template};
 
 /// The child exits at once on its stop signal, so the request in flight succeeds only if the gate drains first.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_child_stops_after_its_requests_and_the_next_ones_wait_for_the_new_child() {
     let (_nodes, [a, b]) = Template::DEFAULT.pair_of(Template::start_wrapper);
     for (former, next, is_exiting) in [(&a, &b, false), (&b, &a, true)] {
@@ -33,7 +33,7 @@ fn the_child_stops_after_its_requests_and_the_next_ones_wait_for_the_new_child()
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn requests_wait_for_a_restarted_child() {
     let (_nodes, [a, b]) =
         Template { args: &["--on-exit", "restart"], ..Template::DEFAULT }.pair_of(Template::start_wrapper);
@@ -52,7 +52,7 @@ fn requests_wait_for_a_restarted_child() {
 
 /// The app of a sidecar listens all the time, so only the gate can order its requests between the hooks.
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn requests_run_between_the_two_hooks() {
     const HOOKS: &[&str] = &[
         "--on-elected=sh -c 'sleep 0.3; date +elected=%s%N >&2'",
@@ -78,7 +78,7 @@ fn requests_run_between_the_two_hooks() {
 /// strace stands in for an overloaded host: it delays the start of the reaper and the watchdog by 1 s each, while
 /// extends keep sending the watchdog new times.
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root, strace"]
 fn a_slow_start_of_the_watchdog_does_not_count_as_a_hang_with_strace_as_root() {
     let template = Template { args: &["--renew-every", "400ms"], ..Template::LONG_TTL };
     let (_nodes, [a, b]) = template.pair_of(Template::start_wrapper);

@@ -142,7 +142,7 @@ fn compared_fields(app: &App) -> BTreeMap<&'static str, Value> {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn probes_permissions_and_grace_periods_differ_from_the_chart_only_as_intended() {
     let mut unintended = Vec::new();
     let mut unused: BTreeSet<&str> = INTENDED.iter().map(|difference| difference.reason).collect();
@@ -178,7 +178,7 @@ fn sorted(list: &Value, is_kept: impl Fn(&str) -> bool) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "needs helm"]
 fn the_additions_are_those_of_the_chart() {
     let chart = from_chart(&App::new(), "lease.enabled=true,proxy.enabled=true,proxy.forwardedFor=keep");
     let ours = App::new().with_pod(json!({"automountServiceAccountToken": false})).inject(&[]);

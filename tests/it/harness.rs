@@ -9,7 +9,7 @@ use test_support::{
 };
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_server_of_each_flavour_starts_hangs_dies_and_comes_back_empty_or_with_its_data() {
     for flavour in Flavour::ALL {
         let mut server = Server::start(flavour, ServerOptions::new());
@@ -48,7 +48,7 @@ fn a_server_supports_a_password_and_tls_together() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn monitor_distinguishes_client_requests_from_script_commands() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let monitor = server.monitor();
@@ -62,7 +62,7 @@ fn monitor_distinguishes_client_requests_from_script_commands() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_proxy_forwards_drops_rejects_and_resets() {
     with_timers(|timers| {
         let servers = Servers::start(1);
@@ -96,7 +96,7 @@ fn a_proxy_forwards_drops_rejects_and_resets() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_proxy_delays_stalls_truncates_and_closes_half() {
     let servers = Servers::start(1);
     let proxy = Proxy::start(&servers[0].address());
@@ -122,7 +122,7 @@ fn a_proxy_delays_stalls_truncates_and_closes_half() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_held_request_arrives_late_even_if_its_client_has_left() {
     let servers = Servers::start(1);
     let proxy = Proxy::start(&servers[0].address());
@@ -181,7 +181,7 @@ fn a_tracked_leadership_ends_with_a_step_down_or_the_death_of_the_process() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_missing_series_or_a_dead_replica_does_not_read_as_zero() {
     let servers = Servers::start(1);
     let replica = ReplicaOptions::new("metrics", "a", &servers.urls()).start();

@@ -165,13 +165,13 @@ fn mutants(files: &TempDir, terms: [[u64; 3]; 2]) -> [Replica; 2] {
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn one_overlap_in_the_logs_fails_the_run() {
     assert_fails_the_run(Runner::Nextest, "two leaders", |_| drop(Checker::check_replicas(&two_leaders(&[]).0)));
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn one_overlap_of_readiness_fails_the_run_even_if_the_meter_is_not_finished() {
     assert_fails_the_run(Runner::Nextest, "ready at once", |_| {
         let (replicas, _servers) = two_leaders(&[]);
@@ -181,7 +181,7 @@ fn one_overlap_of_readiness_fails_the_run_even_if_the_meter_is_not_finished() {
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn one_overlap_of_work_fails_the_run_even_if_the_test_does_not_check_the_witness() {
     assert_fails_the_run(Runner::Nextest, "a former leader worked", |_| {
         let witness = Witness::new();
@@ -192,7 +192,7 @@ fn one_overlap_of_work_fails_the_run_even_if_the_test_does_not_check_the_witness
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn one_token_that_does_not_grow_fails_the_run_even_if_the_panic_is_caught() {
     assert_fails_the_run(Runner::Nextest, "a token did not grow", |_| {
         let files = TempDir::new();
@@ -202,7 +202,7 @@ fn one_token_that_does_not_grow_fails_the_run_even_if_the_panic_is_caught() {
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn one_overlap_fails_the_run_even_if_the_test_misses_a_bound_before_it_checks() {
     assert_fails_the_run(Runner::Nextest, "two leaders", |timers| {
         let files = TempDir::new();
@@ -220,7 +220,7 @@ fn assert_a_proptest_failure_is_final(runner: Runner) {
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn a_proptest_failure_is_not_retried() {
     assert_a_proptest_failure_is_final(Runner::Nextest);
 }
@@ -237,13 +237,13 @@ fn assert_three_tries_with_the_same_inputs(runner: Runner) {
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn a_retry_in_the_soak_repeats_the_inputs_that_failed() {
     assert_three_tries_with_the_same_inputs(Runner::Nextest);
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn a_bound_that_is_missed_by_about_the_stall_is_retried_with_longer_timers() {
     assert_is_retried(Runner::Nextest, [1000, 2000], "the failover took", |timers| {
         timers.assert_within("the failover", 1200, 1000)
@@ -251,7 +251,7 @@ fn a_bound_that_is_missed_by_about_the_stall_is_retried_with_longer_timers() {
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn a_bound_that_is_missed_by_much_more_than_the_stall_is_left_to_the_runner() {
     assert_is_retried(Runner::Nextest, [1000, 1000], "run again alone", |timers| {
         timers.assert_within("the failover", 600_000, 1000)
@@ -259,7 +259,7 @@ fn a_bound_that_is_missed_by_much_more_than_the_stall_is_left_to_the_runner() {
 }
 
 #[test]
-#[ignore = "needs cargo-nextest"]
+#[ignore = "needs nextest"]
 fn any_other_failure_during_a_stall_is_left_to_the_runner() {
     assert_is_retried(Runner::Nextest, [1000, 1000], "run again alone", |_| {
         let files = TempDir::new();

@@ -138,7 +138,7 @@ fn assert_server_status(host: &Host, expected: u16) {
 }
 
 #[test]
-#[ignore = "needs root and Apache"]
+#[ignore = "needs apache, root"]
 fn apache_rejects_remote_clients_unless_the_entry_names_the_ip_as_root() {
     for names_ip in [false, true] {
         in_parallel([Family::Ipv4, Family::Ipv6], |family| {
@@ -155,7 +155,7 @@ fn apache_rejects_remote_clients_unless_the_entry_names_the_ip_as_root() {
 }
 
 #[test]
-#[ignore = "needs root and Apache"]
+#[ignore = "needs apache, root"]
 fn a_wrapped_apache_rejects_remote_clients_and_admits_its_check_as_root() {
     in_parallel([Family::Ipv4, Family::Ipv6], |family| {
         let host = Host::start(family);
@@ -238,7 +238,7 @@ fn requests_wait_for_a_tentative_link_local_address_as_root() {
 }
 
 #[test]
-#[ignore = "needs root and iptables"]
+#[ignore = "needs firewall, root"]
 fn an_app_that_opens_its_port_between_two_attempts_gets_the_alternate_address_with_iptables() {
     let host = Host::start(Family::Ipv4);
     host.start_app("0.0.0.0");
@@ -252,7 +252,7 @@ fn an_app_that_opens_its_port_between_two_attempts_gets_the_alternate_address_wi
 }
 
 #[test]
-#[ignore = "needs root and iptables"]
+#[ignore = "needs firewall, root"]
 fn a_timeout_never_leads_to_the_direct_address_with_iptables() {
     let host = Host::start(Family::Ipv4);
     host.start_app("0.0.0.0");
@@ -265,7 +265,7 @@ fn a_timeout_never_leads_to_the_direct_address_with_iptables() {
 }
 
 #[test]
-#[ignore = "needs root and iptables"]
+#[ignore = "needs firewall, root"]
 fn a_firewall_like_the_kubelets_stops_the_start_unless_the_entry_names_the_ip_with_iptables() {
     let host = Host::start(Family::Ipv4);
     host.start_app("0.0.0.0");

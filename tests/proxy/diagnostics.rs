@@ -37,7 +37,7 @@ fn without_app_detection(identity: &str, nodes: &Servers) -> ReplicaOptions {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_refused_app_port_is_logged_and_a_standby_reports_the_same_cause() {
     let pair = Pair::with(without_app_detection, "http", App::http);
     pair.a.app.kill();
@@ -57,7 +57,7 @@ fn a_refused_app_port_is_logged_and_a_standby_reports_the_same_cause() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_grpc_client_on_an_http_port_is_logged_with_the_remedy() {
     let Pair { a, .. } = &Pair::start("http", App::grpc);
     let _client = go(&["check", &a.address()]);
@@ -65,7 +65,7 @@ fn a_grpc_client_on_an_http_port_is_logged_with_the_remedy() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_tcp_connection_that_cannot_be_passed_on_is_reset_and_logged() {
     let Pair { a, .. } = &Pair::with(without_app_detection, "tcp", App::http);
     a.app.kill();
@@ -75,7 +75,7 @@ fn a_tcp_connection_that_cannot_be_passed_on_is_reset_and_logged() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_unreachable_leader_is_logged_with_its_peer_address() {
     let nodes = Servers::start(3);
     let peer = Port::claim();
@@ -89,7 +89,7 @@ fn an_unreachable_leader_is_logged_with_its_peer_address() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_stream_that_breaks_with_its_leader_is_logged_and_counted_but_not_one_that_the_app_or_a_handover_resets() {
     let app = |_name| {
         App::scripted(|mut connection| {
@@ -122,7 +122,7 @@ fn a_stream_that_breaks_with_its_leader_is_logged_and_counted_but_not_one_that_t
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_stream_to_a_frozen_leader_is_logged_and_counted_after_the_failover() {
     let pair = Pair::start("tcp", App::recording);
     let mut connection = Connection::open(&pair.b.address());
@@ -133,7 +133,7 @@ fn a_stream_to_a_frozen_leader_is_logged_and_counted_after_the_failover() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_missing_leader_and_a_leader_without_a_proxy_are_logged() {
     let nodes = Servers::start(3);
     let leader = short_stop_timeout("a", &nodes).start();
@@ -150,7 +150,7 @@ fn a_missing_leader_and_a_leader_without_a_proxy_are_logged() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_bad_request_is_logged_with_its_fault() {
     let nodes = Servers::start(3);
     let pod = Pod::start(options("a", &nodes), "http", App::http("a"));
@@ -170,7 +170,7 @@ fn a_bad_request_is_logged_with_its_fault() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_lost_connection_is_logged_before_and_after_the_head_of_the_response() {
     let nodes = Servers::start(3);
     let app = App::scripted(|mut connection| {
@@ -191,7 +191,7 @@ fn a_lost_connection_is_logged_before_and_after_the_head_of_the_response() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_response_that_nobody_reads_is_cut_logged_and_counted() {
     let nodes = Servers::start(3);
     let pod = Pod::start(options("a", &nodes), "http", App::http("a"));
@@ -206,7 +206,7 @@ fn a_response_that_nobody_reads_is_cut_logged_and_counted() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_flood_of_failures_produces_one_line_in_each_window_and_is_counted() {
     let failures: u64 = scale().pick(1000, 30_000);
     let nodes = Servers::start(3);

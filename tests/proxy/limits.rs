@@ -41,7 +41,7 @@ fn socket_memory(pod: &Pod) -> u64 {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_large_body_passes_a_standby_each_way_in_constant_memory() {
     let pair = Pair::start("http", App::http);
     let block: Vec<u8> = (0..=250).cycle().take(BLOCK).collect();
@@ -129,7 +129,7 @@ fn measured_crowd(pod: &Pod, kind: &str, count: u64, path: &str, bytes: usize) -
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_probe() {
     let nodes = Servers::start(3);
     let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()), "http", App::http("a"));
@@ -158,7 +158,7 @@ fn ten_thousand_connections_fit_in_the_memory_limit_and_cost_no_extend_and_no_pr
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn eight_downloads_cost_no_extend_and_no_probe_and_let_other_requests_pass() {
     for protocol in ["http", "tcp"] {
         let nodes = Servers::start(3);
@@ -185,7 +185,7 @@ fn eight_downloads_cost_no_extend_and_no_probe_and_let_other_requests_pass() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn tcp_connections_fit_in_their_share_of_the_memory_limit() {
     let nodes = Servers::start(3);
     let pod = Pod::start(ReplicaOptions::new(LOCK, "a", &nodes.urls()), "tcp", App::http("a"));
@@ -208,7 +208,7 @@ fn limited_pair(protocol: &str, app: fn(&'static str) -> App) -> Pair {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn at_the_connection_limit_a_client_waits_until_a_request_has_ended() {
     let Pair { a: pod, .. } = &limited_pair("http", App::http);
     let mut busy: Vec<Connection> = (0..4).map(|_| Connection::open(&pod.address())).collect();
@@ -232,7 +232,7 @@ fn at_the_connection_limit_a_client_waits_until_a_request_has_ended() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn idle_connections_make_room_for_new_clients_and_for_standbys() {
     let pair = limited_pair("http", App::http);
     let get = request("GET /", "");
@@ -253,7 +253,7 @@ fn idle_connections_make_room_for_new_clients_and_for_standbys() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn tcp_clients_whose_app_has_closed_make_room_for_new_ones() {
     let pair = limited_pair("tcp", |_| {
         App::scripted(|mut connection| {
@@ -269,7 +269,7 @@ fn tcp_clients_whose_app_has_closed_make_room_for_new_ones() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_unfinished_head_or_greeting_times_out_and_an_idle_connection_does_not() {
     const HEAD_LIMIT: Duration = Duration::from_secs(30);
     let nodes = Servers::start(3);
@@ -290,7 +290,7 @@ fn an_unfinished_head_or_greeting_times_out_and_an_idle_connection_does_not() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn under_a_low_open_file_limit_clients_cannot_take_the_files_of_the_election() {
     const FILES: usize = 512;
     let (nodes, directory) = (Servers::start(3), TempDir::new());

@@ -55,7 +55,7 @@ fn bad_heads() -> Vec<(String, u16)> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_malformed_or_oversized_head_gets_a_4xx_and_never_reaches_the_app() {
     let pair = Pair::start("http", App::recording);
     for route in pair.routes() {
@@ -76,7 +76,7 @@ fn a_malformed_or_oversized_head_gets_a_4xx_and_never_reaches_the_app() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn ambiguous_framing_cannot_smuggle_a_request() {
     let pair = Pair::start("http", App::http);
     let length = SMUGGLED.len();
@@ -125,7 +125,7 @@ fn ambiguous_framing_cannot_smuggle_a_request() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_app_never_receives_two_framings() {
     let pair = Pair::start("http", App::recording);
     for route in pair.routes() {

@@ -33,7 +33,7 @@ fn assert_served_through_standby(pair: &Pair) {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_tcp_port_is_served_by_a_leader_whose_port_is_http() {
     let pair = pair("http", "tcp");
     assert_served_through_standby(&pair);
@@ -44,7 +44,7 @@ fn a_tcp_port_is_served_by_a_leader_whose_port_is_http() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_http_port_is_served_by_a_leader_whose_port_is_tcp() {
     assert_served_through_standby(&pair("tcp", "http"));
 }
@@ -68,7 +68,7 @@ fn assert_fail(http: &ExtraPort, tcp: &ExtraPort, cause: &str) {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_port_that_the_leader_lacks_fails_before_the_hold_limit_and_is_logged_on_both_replicas() {
     let nodes = Servers::start(3);
     let [http, tcp] = [(); 2].map(|()| ExtraPort(Port::claim()));
@@ -92,7 +92,7 @@ fn a_port_that_the_leader_lacks_fails_before_the_hold_limit_and_is_logged_on_bot
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_port_that_the_app_never_opens_fails_after_the_start_budget_and_one_that_it_has_closed_is_held() {
     let nodes = Servers::start(3);
     let [of_a, of_b] = [(); 2].map(|()| [(); 2].map(|()| ExtraPort(Port::claim())));

@@ -14,7 +14,7 @@ fn greeting(identity: &str, protocol: &str, port: u16, ports: usize, lock: &str)
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn only_the_leader_accepts_a_greeting_and_only_for_a_declared_port() {
     let pair = Pair::start("http", App::recording);
     let undeclared = App::recording("undeclared");
@@ -56,7 +56,7 @@ fn only_the_leader_accepts_a_greeting_and_only_for_a_declared_port() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_former_leader_neither_serves_nor_forwards_on_its_peer_port() {
     let pair = Pair::start("http", App::recording);
     let line = greeting("a", "http", pair.a.app.port.number(), 1, LOCK);
@@ -74,7 +74,7 @@ fn a_former_leader_neither_serves_nor_forwards_on_its_peer_port() {
 
 /// Kubernetes may give the address of a lost leader to another pod, and a service mesh accepts every connection.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn another_server_at_the_address_of_the_holder_gets_no_request() {
     let nodes = Servers::start(3);
     let stranger = App::recording("stranger");
@@ -90,7 +90,7 @@ fn another_server_at_the_address_of_the_holder_gets_no_request() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_admitted_request_gets_a_new_connection_if_the_app_has_closed_the_first() {
     let closed = Arc::new(AtomicUsize::new(0));
     let pair = Pair::start("http", |_| {

@@ -27,7 +27,7 @@ fn status_page(replica: &Replica) -> String {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn metrics_count_served_forwarded_and_rejected_requests() {
     let pair = Pair::start("http", App::http);
     for pod in [&pair.a, &pair.b] {
@@ -54,7 +54,7 @@ fn metrics_count_served_forwarded_and_rejected_requests() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn metrics_count_cut_held_and_abandoned_requests() {
     let nodes = Servers::start(3);
     let pod = Pod::start(short_stop_timeout("a", &nodes), "http", App::http("a"));
@@ -100,7 +100,7 @@ fn findings(nodes: &Servers, proxy: &str) -> Vec<Json> {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn doctor_warns_of_a_port_that_the_leader_does_not_accept() {
     let Pair { a, b, nodes } = &Pair::start("http", App::http);
     let declared = format!("http:{}={}", b.address(), a.app.address());
@@ -116,7 +116,7 @@ fn doctor_warns_of_a_port_that_the_leader_does_not_accept() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_leader_without_a_proxy_is_reported() {
     let nodes = Servers::start(3);
     let leader = options("a", &nodes).start();

@@ -17,7 +17,7 @@ fn without_added_headers(mut echo: Json) -> Json {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn requests_reach_a_go_server_unchanged() {
     let pair = Pair::start("http", App::http);
     let chunks = "3;name=value\r\nabc\r\n1\r\nd\r\n0\r\n";
@@ -58,7 +58,7 @@ fn requests_reach_a_go_server_unchanged() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_token_and_the_client_address_cannot_be_forged() {
     let pair = Pair::start("http", App::http);
     let token = pair.a.token().to_string();
@@ -102,7 +102,7 @@ fn the_token_and_the_client_address_cannot_be_forged() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn keep_leaves_an_existing_forwarded_for_header_alone_and_adds_a_missing_one() {
     let keeping =
         |identity: &str, nodes: &Servers| options(identity, nodes).env("REDLEADER_PROXY_FORWARDED_FOR", "keep");

@@ -25,7 +25,7 @@ fn assert_equal(proxied: Message, direct: &Message, what: &str) {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn responses_of_a_go_server_are_unchanged() {
     let pair = Pair::start("http", App::http);
     let cases = [
@@ -71,7 +71,7 @@ fn responses_of_a_go_server_are_unchanged() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_http_1_0_client_is_promised_keep_alive_only_if_its_connection_stays_open() {
     let pair = Pair::start("http", App::http);
     let get = |target: &str| format!("GET {target} HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
@@ -126,7 +126,7 @@ fn unusual(_name: &str) -> App {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn unusual_responses_keep_their_meaning() {
     let pair = Pair::start("http", unusual);
     let get = |target: &str| request(&format!("GET {target}"), "");
@@ -158,7 +158,7 @@ fn unusual_responses_keep_their_meaning() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_304_has_no_body_and_keeps_its_length_only_after_head() {
     let pair = Pair::start("http", unusual);
     for route in pair.routes() {
@@ -173,7 +173,7 @@ fn a_304_has_no_body_and_keeps_its_length_only_after_head() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_truncated_response_does_not_look_complete() {
     let pair = Pair::start("http", App::http);
     for route in pair.routes() {
@@ -187,7 +187,7 @@ fn a_truncated_response_does_not_look_complete() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_response_that_the_stop_timeout_cuts_does_not_look_complete() {
     let pair = Pair::with(short_stop_timeout, "http", App::http);
     let mut responses = Vec::new();
@@ -208,7 +208,7 @@ fn a_response_that_the_stop_timeout_cuts_does_not_look_complete() {
 
 /// Many clients read only after they have sent their request, so a blocked response must not stop the upload.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_upload_continues_while_its_client_does_not_read_a_large_response() {
     // This exceeds the buffers of all sockets on a route.
     const SIZE: usize = 64 << 20;
@@ -240,7 +240,7 @@ fn an_upload_continues_while_its_client_does_not_read_a_large_response() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_early_response_reaches_a_client_that_is_still_uploading() {
     let pair = Pair::start("http", App::http);
     let head = request("POST /early", "Content-Length: 1000000000\r\n");

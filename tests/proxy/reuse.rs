@@ -40,7 +40,7 @@ fn status_on_reused_connection(pod: &Pod, method: &str) -> Option<u16> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_close_of_a_reused_connection_is_passed_on_only_for_an_idempotent_request() {
     let Pair { a, b, .. } = &Pair::start("http", closing_at_second_request);
     for (pod, address) in [(a, a.app.address()), (b, a.ports.peer_address())] {
@@ -57,7 +57,7 @@ fn a_close_of_a_reused_connection_is_passed_on_only_for_an_idempotent_request() 
 
 /// The app responds with the number of requests on its connection.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_clients_requests_through_a_standby_share_their_connection_to_the_app() {
     let counting = |_name| {
         App::scripted(|mut connection| {
@@ -80,7 +80,7 @@ fn a_clients_requests_through_a_standby_share_their_connection_to_the_app() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_idle_connection_to_the_app_is_closed_and_the_client_keeps_its_own() {
     let nodes = Servers::start(3);
     let closed = Arc::new(AtomicUsize::new(0));

@@ -80,7 +80,7 @@ fn a_setting_that_is_probably_a_mistake_gets_a_warning() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn environment_variables_set_several_ports_which_replicas_match_by_number() {
     let nodes = Servers::start(3);
     let (web, raw) = (App::http("web"), App::recording("raw"));

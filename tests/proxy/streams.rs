@@ -38,7 +38,7 @@ fn websocket(address: &str, server: &str) -> WebSocket<TcpStream> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_websocket_works_and_ends_at_a_handover() {
     let pair = Pair::start("http", websocket_server);
     let sockets = pair.routes().map(|route| websocket(&route, "a"));
@@ -63,7 +63,7 @@ fn event_stream(address: &str, token: u64) -> Connection {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn an_event_stream_ends_at_a_handover_and_does_not_wait_for_the_stop_timeout() {
     let pair = Pair::start("http", App::http);
     let streams = pair.routes().map(|route| event_stream(&route, pair.a.token()));
@@ -78,7 +78,7 @@ fn an_event_stream_ends_at_a_handover_and_does_not_wait_for_the_stop_timeout() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_request_header_alone_makes_no_stream() {
     let pair = Pair::start("http", App::http);
     let mut requests = Vec::new();
@@ -97,7 +97,7 @@ fn a_request_header_alone_makes_no_stream() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn grpc_clients_move_to_the_new_leader() {
     // The step-down waits for the watches until they are as old as the drain timeout.
     let options = |identity: &str, nodes: &Servers| options_with_stop_timeout(identity, nodes, "3s");
@@ -140,7 +140,7 @@ fn greeted(address: &str, server: &str) -> Connection {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_server_that_speaks_first_works_over_tcp() {
     let pair = Pair::start("tcp", greeting_server);
     for route in pair.routes() {
@@ -163,7 +163,7 @@ fn a_server_that_speaks_first_works_over_tcp() {
 
 /// FTP's abort and Telnet's interrupt send such a byte. A read stops before it, although more has arrived.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_bytes_around_an_urgent_byte_arrive_in_both_directions() {
     // The flag makes the last byte of a write urgent.
     let send_urgent = |connection: &Connection, line: &str| {

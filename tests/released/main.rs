@@ -56,7 +56,7 @@ fn examples(sources: &Path) -> Vec<(PathBuf, Vec<String>)> {
 }
 
 #[test]
-#[ignore = "needs the Git history"]
+#[ignore = "needs history"]
 fn the_examples_of_the_last_release_compile_as_they_were() {
     let released = examples(&sources());
     assert!(!released.is_empty(), "the release has no examples");
@@ -94,7 +94,7 @@ fn rustdoc() -> [serde_json::Value; 2] {
 }
 
 #[test]
-#[ignore = "compiles the last release, which does not change"]
+#[ignore = "slow"]
 fn the_signatures_of_the_last_release_are_those_that_rustdoc_lists() {
     let [library, core] = rustdoc();
     let text = header() + &signatures::of(&library, &core);

@@ -56,6 +56,7 @@ impl Syntax<'_> {
                 let traits: Vec<String> = each(&bounds["traits"]).map(|bound| self.path(&bound["trait"])).collect();
                 format!("(dyn {})", traits.join(" + "))
             }
+            ("use", captured) => format!("use<{}>", self.join(captured, ", ")),
             ("outlives", name) => text(name).to_owned(),
             ("qualified_path", path) => format!("{}::{}", self.of(&path["self_type"]), text(&path["name"])),
             ("borrowed_ref", to) => {

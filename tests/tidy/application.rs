@@ -51,7 +51,7 @@ fn build() -> PathBuf {
 }
 
 #[test]
-#[ignore = "needs redis-server and openssl, and downloads crates"]
+#[ignore = "needs openssl"]
 fn the_library_works_with_the_default_features_of_its_dependencies() {
     let application = build();
     let certificates = Certificates::generate();

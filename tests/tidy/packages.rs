@@ -14,7 +14,7 @@ fn the_core_depends_on_thiserror_alone() {
 
 /// `cargo install --git URL redleader` searches every Cargo.toml, and needs exactly one package with that name.
 #[test]
-#[ignore = "needs a Git checkout"]
+#[ignore = "needs checkout"]
 fn only_the_root_package_is_named_redleader() {
     let listed =
         Command::new("git").args(["-c", "safe.directory=*", "ls-files", "--", "*/Cargo.toml"]).output().unwrap();

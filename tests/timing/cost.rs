@@ -24,7 +24,7 @@ fn longest_pause(requests: &[Seen], began: u64, ended: u64) -> u64 {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_standby_at_rest_asks_each_node_about_twice_in_a_ttl() {
     with_timers(|timers| {
         let servers = Servers::start(3);

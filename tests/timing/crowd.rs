@@ -17,7 +17,7 @@ fn start(timers: Timers, servers: &Servers, count: usize) -> Candidates {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_hundred_candidates_elect_one_leader_without_a_long_split_vote() {
     with_timers_from(8000, |timers| {
         let servers = Servers::start(3);
@@ -42,7 +42,7 @@ fn a_hundred_candidates_elect_one_leader_without_a_long_split_vote() {
 ///
 /// Reported against another project: <https://github.com/kubernetes/kubernetes/issues/67651>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn fifty_candidates_never_have_two_leaders_nor_none_for_long() {
     const CANDIDATES: usize = 50;
     with_timers_from(scale().pick(4000, 1000), |timers| {

@@ -8,7 +8,7 @@ use test_support::{
 };
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn the_first_replica_leads_after_one_quarantine_and_a_later_one_at_once() {
     for flavour in Flavour::ALL {
         with_timers(|timers| {
@@ -39,7 +39,7 @@ fn the_first_replica_leads_after_one_quarantine_and_a_later_one_at_once() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn log_readyz_and_status_report_the_remaining_quarantine() {
     const TIMING: [&str; 4] = ["--ttl", "50s", "--node-timeout", "5s"];
     const QUARANTINE: f64 = 55.0;
@@ -79,7 +79,7 @@ fn log_readyz_and_status_report_the_remaining_quarantine() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn log_readyz_and_status_report_the_wait_after_a_stray_key_was_flushed() {
     const REASON: &str = "a lock with a longer TTL was deleted or lost";
     // Ten TTLs of 4 s, plus the clock margin.

@@ -48,7 +48,7 @@ fn release(pair: &Pair) -> u64 {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn after_a_crash_the_next_leads_when_the_ttl_has_run_out() {
     let kill = |pair: &Pair| {
         let killed = pair.leader.kill9();
@@ -64,7 +64,7 @@ fn after_a_crash_the_next_leads_when_the_ttl_has_run_out() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn after_a_stop_nobody_leads_for_one_ttl_at_most() {
     let stop = |pair: &Pair| {
         pair.leader.stop();
@@ -74,7 +74,7 @@ fn after_a_stop_nobody_leads_for_one_ttl_at_most() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn a_partitioned_leader_leaves_little_more_than_grace_and_margin() {
     let cut = |pair: &Pair| {
         pair.paths.iter().for_each(|path| path.set(Mode::Blackhole));
@@ -91,7 +91,7 @@ fn a_partitioned_leader_leaves_little_more_than_grace_and_margin() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn after_a_missed_release_the_next_lock_check_finds_it() {
     let release_unannounced = |pair: &Pair| {
         for server in pair.servers.iter() {
@@ -104,14 +104,14 @@ fn after_a_missed_release_the_next_lock_check_finds_it() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn after_an_announced_release_a_standby_leads_at_once() {
     measure("released", |timers| timers.acquisition, release);
 }
 
 /// Checks the formula in docs/concepts/timing.md for the longest outage of all nodes that a leader survives.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_silence_of_all_nodes_within_the_formula_costs_no_leadership() {
     with_timers(|timers| {
         let reconnect = timers.node_timeout / 4;

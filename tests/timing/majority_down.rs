@@ -8,7 +8,7 @@ use test_support::{
 };
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn a_partitioned_majority_ends_leadership_until_it_is_back() {
     for &(flavour, nodes) in sets() {
         with_timers(|timers| {
@@ -28,7 +28,7 @@ fn a_partitioned_majority_ends_leadership_until_it_is_back() {
 
 /// The stopped nodes miss the release. When they continue, a queued extend restores the old key for a whole TTL.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_majority_that_hung_does_not_keep_the_key_of_the_finished_leadership() {
     with_timers_from(2000, |timers| {
         let servers = Servers::start(3);
@@ -46,7 +46,7 @@ fn a_majority_that_hung_does_not_keep_the_key_of_the_finished_leadership() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn a_majority_that_restarts_empty_ends_leadership_for_one_quarantine() {
     for &(flavour, nodes) in sets() {
         with_timers(|timers| {

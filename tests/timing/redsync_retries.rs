@@ -4,7 +4,7 @@ use test_support::locker::{failed_tries, three_nodes, wait};
 use test_support::{MonitorLine, with_timers};
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn retries_fall_between_50_and_250_ms() {
     with_timers(|timers| {
         let (servers, redsync) = three_nodes();

@@ -144,7 +144,7 @@ fn ticks(replica: &Replica) -> u64 {
 
 /// Reported against another project: <https://github.com/rq/rq/issues/1531>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn restarts_resets_and_pauses_for_hours() {
     with_timers(|timers| {
         let (faults, ttl) = (scale().pick(2 * FAULT_KINDS, 50_000), Duration::from_millis(timers.ttl));

@@ -18,7 +18,7 @@ fn start(timers: Timers, nodes: &Servers) -> (Replica, Vec<Proxy>) {
 
 /// Reported against another project: <https://github.com/home-operations/kopiur/pull/324>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_swallowed_round_costs_nothing() {
     with_timers(|timers| {
         let (nodes, mut rng) = (Servers::start(3), Rng::seeded("dropped replies"));
@@ -38,7 +38,7 @@ fn a_swallowed_round_costs_nothing() {
 
 /// Three consecutive rounds get no replies, and the fourth still succeeds before the deadline.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn two_more_rounds_fit_before_the_deadline() {
     with_timers_from(2000, |timers| {
         // Use the default node timeout, since it determines how many rounds fit.

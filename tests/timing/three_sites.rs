@@ -61,7 +61,7 @@ impl Sites {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_loss_of_a_site_costs_a_crash_at_most_and_the_preferred_one_leads_again() {
     with_timers(|timers| {
         let mut sites = Sites::start(timers);

@@ -35,7 +35,7 @@ fn resign(replicas: &[Replica], args: &[&str]) -> (usize, u64) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_highest_priority_wins_unless_resign_names_a_successor() {
     with_timers(|timers| {
         let nodes = Servers::start(3);
@@ -54,7 +54,7 @@ fn the_highest_priority_wins_unless_resign_names_a_successor() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_priority_delay_is_short_without_a_high_priority_replica() {
     with_timers(|timers| {
         let nodes = Servers::start(3);
@@ -66,7 +66,7 @@ fn the_priority_delay_is_short_without_a_high_priority_replica() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn another_replica_leads_if_the_named_successor_does_not_campaign() {
     with_timers(|timers| {
         let nodes = Servers::start(3);
@@ -82,7 +82,7 @@ fn another_replica_leads_if_the_named_successor_does_not_campaign() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_invalid_handover_is_rejected() {
     with_timers(|timers| {
         let nodes = Servers::start(1);

@@ -10,7 +10,7 @@ use test_support::{
 };
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_handover_waits_for_the_child_and_for_nothing_else() {
     with_timers(|timers| {
         let nodes = Servers::start(3);
@@ -112,7 +112,7 @@ impl Fault {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn each_wrapper_fault_stays_within_its_gap() {
     with_timers_from(2000, |timers| {
         let nodes = Servers::start(3);

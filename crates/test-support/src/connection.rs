@@ -85,7 +85,7 @@ impl Connection {
         let mut line = Vec::new();
         self.0.read_until(b'\n', &mut line)?;
         let line = line.strip_suffix(b"\n").ok_or(ErrorKind::UnexpectedEof)?;
-        Ok(latin1(line.strip_suffix(b"\r").unwrap_or(line)))
+        Ok(latin1(line.trim_suffix(b"\r")))
     }
 
     pub fn head(&mut self) -> io::Result<Message> {

@@ -27,6 +27,6 @@ pub fn table(page: &str, header: &str) -> Vec<Vec<String>> {
 }
 
 fn cells(row: &str) -> Vec<String> {
-    let row = row.strip_prefix('|').and_then(|row| row.strip_suffix('|')).unwrap();
+    let row = row.strip_circumfix('|', '|').unwrap();
     row.split('|').map(|cell| cell.trim().trim_matches('`').to_owned()).collect()
 }

@@ -115,7 +115,7 @@ impl PgBouncer {
 }
 
 fn client(connection: &str) -> Command {
-    let mut psql = Command::new(program("psql"));
+    let mut psql = Command::new("psql");
     psql.args(["--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--dbname", connection]);
     psql
 }

@@ -85,7 +85,7 @@ const KNOWN_AUTH_REPLIES: [&str; 14] = [
 /// Redacts a reply to AUTH down to its known part. The redaction does not depend on the password.
 fn redact_auth_reply(text: &str) -> String {
     let plain = text.to_ascii_lowercase().replace('`', "'");
-    let plain = plain.strip_prefix("err ").unwrap_or(&plain).trim_end_matches(['.', ' ']);
+    let plain = plain.trim_prefix("err ").trim_end_matches(['.', ' ']);
     if KNOWN_AUTH_REPLIES.contains(&plain) {
         return text.to_owned();
     }

@@ -237,7 +237,7 @@ impl NodeUrl {
     }
 
     fn parse_unix(rest: &str) -> Result<Self, NodeUrlError> {
-        let path = rest.strip_prefix("//").unwrap_or(rest);
+        let path = rest.trim_prefix("//");
         let (path, query) = path.split_once('?').map_or((path, None), |(path, query)| (path, Some(query)));
         let db = match query {
             None => 0,

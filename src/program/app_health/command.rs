@@ -40,7 +40,7 @@ impl Output {
 /// Runs the command to completion. Dropping the future kills the command's process group.
 pub(super) async fn run(words: &[String], environment: &Environment, output: &mut Output) -> Result<(), Failure> {
     let status = execute(words, environment, output).await.map_err(Failure::Run)?;
-    if status.success() { Ok(()) } else { Err(Failure::Exit(status)) }
+    status.success().ok_or(Failure::Exit(status))
 }
 
 async fn execute(words: &[String], environment: &Environment, output: &mut Output) -> io::Result<ExitStatus> {

@@ -30,7 +30,7 @@ pub(super) enum Pass {
 /// Passes if the status is 2xx.
 pub(super) async fn get(url: &Url, read_until: Moment, call: &mut BlockingCall) -> Result<(), Failure> {
     let status = request(url, &HeaderMap::new(), read_until, call).await?.status;
-    if status.is_success() { Ok(()) } else { Err(Failure::Status(status)) }
+    status.is_success().ok_or(Failure::Status(status))
 }
 
 /// Applies the kubelet's rules: follows redirects on the same host, and passes if the last status is 200 to 399.

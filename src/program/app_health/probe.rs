@@ -224,7 +224,7 @@ impl HttpGet {
         let (host, port) = address(self.host, &self.port, default_host)?;
 
         let path = self.path.unwrap_or_default();
-        let path = path.strip_prefix('/').unwrap_or(&path);
+        let path = path.trim_prefix('/');
         let url = match Url::parse(&format!("{scheme}://{host}:{port}/{path}")) {
             // The URL parser would silently drop a tab or a line end.
             Ok(url) if !path.contains(char::is_control) => url,

@@ -149,7 +149,7 @@ fn parse_proxy(url: &str) -> Result<Uri, ValueError> {
     let host = uri.host().filter(|host| is_host_name(host) || is_ipv6(host)).ok_or(ValueError::Proxy)?;
     let port = uri.port_u16().filter(|port| *port != 0).map(|port| format!(":{port}")).unwrap_or_default();
     // `Uri` ignores an invalid port and a fragment, so compare the input with a URL rebuilt from host and port.
-    let is_proxy = url.strip_suffix('/').unwrap_or(url).eq_ignore_ascii_case(&format!("http://{host}{port}"));
+    let is_proxy = url.trim_suffix('/').eq_ignore_ascii_case(&format!("http://{host}{port}"));
     if is_proxy { Ok(uri) } else { Err(ValueError::Proxy) }
 }
 

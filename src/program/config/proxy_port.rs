@@ -112,7 +112,7 @@ pub(super) fn endpoint(text: &str, side: Side) -> Result<(Option<IpAddr>, u16), 
 
 /// Parses an IP address. Brackets are allowed for IPv4 too, so that one manifest suits both families.
 pub(super) fn ip(text: &str) -> Option<IpAddr> {
-    text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text).parse().ok()
+    text.strip_circumfix('[', ']').unwrap_or(text).parse().ok()
 }
 
 #[cfg(test)]

@@ -68,7 +68,7 @@ impl ControlAddress {
             return is_name(name).then(|| Self::Abstract(name.to_owned())).ok_or(ControlAddressError::Form);
         }
         if let Some(path) = user_text::after(text, "unix:") {
-            let path = path.strip_prefix("//").unwrap_or(path);
+            let path = path.trim_prefix("//");
             let is_path = is_name(path) && path.starts_with('/');
             return is_path.then(|| Self::Path(path.into())).ok_or(ControlAddressError::Form);
         }

@@ -79,7 +79,7 @@ fn sleep_seconds(hook: &LifecycleHandler) -> Option<i64> {
         words = script.trim().trim_end_matches(';').split_whitespace().collect();
     }
     match words[..] {
-        [sleep, seconds] if program(sleep, &["sleep"]) => seconds.strip_suffix('s').unwrap_or(seconds).parse().ok(),
+        [sleep, seconds] if program(sleep, &["sleep"]) => seconds.trim_suffix('s').parse().ok(),
         _ => hook.sleep.as_ref().map(|sleep| sleep.seconds),
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn expand<'a>(text: &str, value_of: impl Fn(&str) -> Option<&'a str>)
             rest = after;
         } else {
             expanded.push('$');
-            rest = after.strip_prefix('$').unwrap_or(after);
+            rest = after.trim_prefix('$');
         }
     }
     expanded + rest
@@ -38,11 +38,11 @@ pub(super) fn expand_as_shell<'a>(text: &str, value_of: impl Fn(&str) -> Option<
         && expanded.len() < MAX_EXPANDED
     {
         expanded.push_str(before);
-        let reference = after.strip_prefix('{').unwrap_or(after);
+        let reference = after.trim_prefix('{');
         let after_name = reference.trim_start_matches(|ch: char| ch.is_ascii_alphanumeric() || ch == '_');
         if let Some(value) = value_of(&reference[..reference.len() - after_name.len()]) {
             expanded.push_str(value);
-            rest = after_name.strip_prefix('}').unwrap_or(after_name);
+            rest = after_name.trim_prefix('}');
         } else {
             expanded.push('$');
             rest = after;

@@ -139,7 +139,7 @@ fn has_capability(capabilities: &Capabilities, name: &str) -> bool {
 
 fn is_capability(item: &str, name: &str) -> bool {
     let given = item.to_uppercase();
-    given.strip_prefix("CAP_").unwrap_or(&given) == name
+    given.trim_prefix("CAP_") == name
 }
 
 fn with_kill(capabilities: &Capabilities) -> Capabilities {

@@ -150,7 +150,7 @@ impl MembershipTracker {
         } else {
             rejection.is_some() && is_rejection(&failure)
         };
-        if is_explained { Ok(()) } else { Err(failure) }
+        is_explained.ok_or(failure)
     }
 }
 

@@ -134,7 +134,7 @@ struct Event {
 
 impl io::Write for Event {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        let text = String::from_utf8_lossy(event.strip_suffix(b"\n").unwrap_or(event));
+        let text = String::from_utf8_lossy(event.trim_suffix(b"\n"));
         (self.write)(&if self.is_json { Lines::from_json(&text) } else { Lines::from(&*text) });
         Ok(event.len())
     }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::gated::app::App;
 use super::operations::manual;
 use super::tutorial::readme::{requests_during, resign};
-use super::tutorial::upgrade::QUESTION;
 use super::unreachable::shared::{GATED, Leader};
 use crate::argocd::Application;
 use crate::caller::assert_no_call_fails;
@@ -14,7 +13,7 @@ use crate::cluster::{Cluster, IMAGE, WEB_2, must_succeed, seconds_since};
 use crate::release::{LONG, Release, chart};
 use crate::released::{chart_of, tag};
 use crate::witness::Witness;
-use test_support::{Released, boot_ms, figure, stays_true, wait_until};
+use test_support::{Released, boot_ms, figure, stays_true};
 
 pub const CASES: &[Case] = &[
     Case::new("argocd-default", all_bad_at_once, "Argo CD applies the revert of bad images, and keeps the password"),
@@ -23,8 +22,7 @@ pub const CASES: &[Case] = &[
     Case::new("argocd-gated", gated_install, "it does so with gated pods and their health check").soak_only(),
     Case::new("argocd-hooks", with_hooks, "the hooks block that revert, and turning them off keeps the leader")
         .soak_only(),
-    Case::new("argocd-upgrade", upgrade, "an upgrade of the last release waits for the answer about the proxy")
-        .soak_only(),
+    Case::new("argocd-upgrade", upgrade, "Argo CD upgrades the last release, and reverts that").soak_only(),
 ];
 
 const GUIDE: &str = "guides/gitops.md";
@@ -158,27 +156,15 @@ fn each_change(managed: &mut Managed<'_>) {
     }
 }
 
-/// Upgrades an Application whose values do not choose the proxy, like the last release's example, and reverts that.
 fn upgrade(cluster: &Cluster) {
     let last = Released::newest();
-    let mut managed = Managed::new(cluster, "argocd-upgrade", &["proxy=null", &tag(&last.image())]);
+    let mut managed = Managed::new(cluster, "argocd-upgrade", &[&tag(&last.image())]);
     let old_values = managed.app.release.values.clone();
     managed.application.commit(&managed.app.release, &chart_of(last));
     managed.settle();
     let password = managed.app.release.password();
-    let old_pods = managed.app.release.ready();
 
     managed.app.release.values.push(tag(IMAGE));
-    managed.commit();
-    wait_until("Argo CD shows the question", LONG, || {
-        let conditions = managed.application.status()["conditions"].to_string();
-        QUESTION.iter().all(|word| conditions.contains(word))
-    });
-    assert_eq!(managed.app.release.all_pods().len(), old_pods.len(), "a rollout has begun");
-    assert_eq!(managed.app.release.ready(), old_pods);
-
-    // The example has the answer.
-    managed.app.release.values.retain(|value| value != "proxy=null");
     managed.commit();
     managed.settle();
     let requests = requests_during(&managed.app.release, &managed.app.release.service(), "resign", resign);

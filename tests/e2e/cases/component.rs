@@ -291,7 +291,7 @@ fn neighbours(cluster: &Cluster) {
         kustomized_from(source, release, &manifests(app, 1), &example.replace("my-app", app))
     };
     let [one, two] = ["app%3Done", "app%3Dtwo"].map(|selector| Workload { release, selector });
-    let old_example = blocks(&last, "Kustomize", "yaml").concat();
+    let old_example = blocks(&last, "Routing to the leader", "yaml").remove(0);
     let old = render(&last, "one", &old_example).replace(IMAGE, &Released::newest().image());
     cluster.apply(&old);
     let first = leads_alone(&one, &Value::Null);
@@ -301,11 +301,8 @@ fn neighbours(cluster: &Cluster) {
     let renamed = "      - {op: replace, path: /spec/template/spec/initContainers/0/name, value: neighbour}";
     let example = documented("label");
     let neighbour = render(package(), "two", &format!("{example}{adapted}{renamed}"));
-    // The last release's kustomization works with the new component, and gets the policy as the changelog says.
-    let policy_name = &example[example.find("  - target:").expect("a patch")..];
-    let with_limits = format!("app.yaml{LIMITS}");
-    let changes = [("app.yaml", with_limits.as_str()), (Released::newest().version, env!("CARGO_PKG_VERSION"))];
-    let upgraded = replaced(old_example, &changes) + policy_name;
+    // The last release's kustomization works with the new component.
+    let upgraded = replaced(old_example, &[(Released::newest().version, env!("CARGO_PKG_VERSION"))]);
     cluster.apply(&render(package(), "one", &upgraded));
     cluster.apply(&neighbour);
     let (second, other) = (leads_alone(&one, &first), leads_alone(&two, &Value::Null));

@@ -26,7 +26,7 @@ pub const CASES: &[Case] = &[
         installers,
         "without permissions for the policy, Helm creates nothing and names the opt-out, with which it installs",
     ),
-    Case::new("policy-upgrade", upgrade, "an upgrade from the last release adds the policy, and a rollback removes it"),
+    Case::new("policy-upgrade", upgrade, "an upgrade from the last release and its rollback keep the policy"),
 ];
 
 const MAIN_VALUES: &str = "replicas=0,redis.addresses={a},app.image=web,app.port=8080,proxy.enabled=false";
@@ -271,21 +271,13 @@ fn upgrade(cluster: &Cluster) {
     let old = App { chart: chart_of(Released::newest()), ..App::with_main_chart(cluster, NAMESPACE, "web") };
 
     must_succeed("helm install", old.put("install", &[]));
-    old.wait_unrestricted();
+    old.wait_restricted();
 
-    // Helm carries the old chart's default along.
-    must_succeed("--reuse-values", new.put("upgrade", &["--reuse-values"]));
-    assert_eq!(new.cluster_scoped(), [""; 0]);
-
-    must_succeed("--reset-then-reuse-values", new.put("upgrade", &["--reset-then-reuse-values"]));
+    must_succeed("helm upgrade", new.put("upgrade", &["--reset-then-reuse-values"]));
     new.wait_restricted();
 
-    must_succeed("a rollback to the last release", new.helm("rollback", &["1"]));
-    assert_eq!(new.cluster_scoped(), [""; 0]);
-    new.wait_unrestricted();
-
-    must_succeed("a rollback to the policy", new.helm("rollback", &["3"]));
-    new.wait_restricted();
+    must_succeed("helm rollback", new.helm("rollback", &["1"]));
+    old.wait_restricted();
 
     new.uninstall(&[]);
     kubectl(cluster, &format!("delete namespace {NAMESPACE} --wait=false"));

@@ -1,7 +1,7 @@
 //! Runs the commands of the README, the Kubernetes tutorial and four guides, as a reader would paste them.
 
 pub mod readme;
-pub mod upgrade;
+mod upgrade;
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -32,13 +32,10 @@ pub const CASES: &[Case] = &[
     Case::new(
         "upgrade-guide",
         upgrade::default_install,
-        "the guide's upgrade of the last release asks about the proxy, turns it on, and rolls back",
+        "the guide's commands upgrade the last release, and roll back",
     ),
-    Case::new("upgrade-answers", upgrade::other_answers, "so it does for gated pods, and with the other answer")
-        .soak_only(),
+    Case::new("upgrade-installs", upgrade::other_installs, "so they do for gated pods and mode all").soak_only(),
     Case::new("upgrade-variants", upgrade::other_commands, "so do its commands for a pinned tag and Helm 3.9")
-        .soak_only(),
-    Case::new("upgrade-unasked", upgrade::without_a_question, "mode all and --reuse-values get no question")
         .soak_only(),
 ];
 
@@ -145,14 +142,6 @@ impl<'a> Shell<'a> {
         let passed = if changes { attempt() } else { within(LONG, attempt) };
         assert!(passed.is_some(), "{script}\nexpected:\n{}printed:\n{printed}", step.expected);
         printed
-    }
-
-    /// Runs a step that must fail, and returns its output.
-    #[track_caller]
-    fn run_failing(&self, step: &Step) -> String {
-        let (is_success, output) = paste(self.release.cluster, package(), &self.script(&step.commands));
-        assert!(!is_success, "{}has succeeded:\n{output}", step.commands);
-        output
     }
 
     /// Returns a script in which a program in the shell's directory replaces the cluster's tool of the same name.

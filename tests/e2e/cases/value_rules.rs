@@ -113,11 +113,6 @@ fn running(cluster: &Cluster) {
         assert_eq!(running_lock(), reference);
     }
     fails_with(&put(&["d", DRY, &lock("another")]), &["keep lock=redleader:values-running/d-redleader,"]);
-
-    // The last chart would not expand that reference, so a downgrade needs the name written out first.
-    fails_with(&put_last(&["d", DRY, &lock(reference)]), &["write the name itself"]);
-    must_succeed("the default lock, written out", put(&["d", &lock("redleader:values-running/d-redleader")]));
-    must_succeed("a downgrade", put_last(&["d", DRY, nodes]));
     cluster.kubectl(&["delete", "namespace", NAMESPACE, "--wait=false"]);
 }
 

@@ -60,19 +60,19 @@ fn finishes_its_jobs(how: Start) {
 }
 
 #[test]
-#[ignore = "needs Celery and Helm"]
+#[ignore = "needs celery, helm"]
 fn celery_finishes_long_jobs() {
     finishes_its_jobs(Start::Directly);
 }
 
 #[test]
-#[ignore = "needs Celery and Helm"]
+#[ignore = "needs celery, helm"]
 fn celery_in_a_script_finishes_long_jobs() {
     finishes_its_jobs(Start::InScript);
 }
 
 #[test]
-#[ignore = "needs Python and Helm"]
+#[ignore = "needs helm, python"]
 fn the_app_behind_a_forwarding_script_finishes_a_long_job() {
     let nodes = start_nodes();
     let ports = Ports::claim();

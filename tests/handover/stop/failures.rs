@@ -24,7 +24,7 @@ fn start_failing(nodes: &Servers, directory: &TempDir, fields: &str) -> Replica 
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn it_applies_after_a_failed_check() {
     let nodes = start_nodes();
     let directory = TempDir::new();
@@ -32,7 +32,7 @@ fn it_applies_after_a_failed_check() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_termination_grace_period_of_the_failed_probe_replaces_it() {
     let nodes = start_nodes();
     let directory = TempDir::new();
@@ -41,7 +41,7 @@ fn the_termination_grace_period_of_the_failed_probe_replaces_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn it_does_not_shorten_a_planned_stop() {
     let nodes = start_nodes();
     let directory = TempDir::new();
@@ -52,7 +52,7 @@ fn it_does_not_shorten_a_planned_stop() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn it_applies_to_the_processes_that_outlive_cmd() {
     let nodes = start_nodes();
     let replica = options(&nodes).child(["sh", "-c", "trap '' TERM; sleep 600 & exit 3"]).start();
@@ -60,7 +60,7 @@ fn it_applies_to_the_processes_that_outlive_cmd() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn it_applies_to_an_app_that_has_closed_its_port() {
     const APP: &str = "import signal, socket, sys; signal.signal(signal.SIGTERM, signal.SIG_IGN); \
         host, port = sys.argv[1].rsplit(':', 1); server = socket.create_server((host, int(port))); \

@@ -11,7 +11,7 @@ const APP: &str = "import os, signal, subprocess; \
     os.write(2, b'ready\\n'); signal.pause()";
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn the_last_signal_spares_a_command_that_saves_the_state() {
     let nodes = start_nodes();
     let replica = ReplicaOptions::new(&lock(), "a", &nodes.urls()).child(["/usr/bin/python3", "-c", APP]).start();

@@ -214,13 +214,13 @@ fn supervisord_in_a_script_loses_no_write() {
 }
 
 #[test]
-#[ignore = "needs Celery"]
+#[ignore = "needs celery"]
 fn celery_loses_no_job() {
     loses_no_job(Start::Directly);
 }
 
 #[test]
-#[ignore = "needs Celery"]
+#[ignore = "needs celery"]
 fn celery_in_a_script_loses_no_job() {
     loses_no_job(Start::InScript);
 }

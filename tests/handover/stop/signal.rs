@@ -39,14 +39,14 @@ fn stop_with_quit(save_ms: u64) {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn the_stop_signal_drains_the_proxy_and_reaches_the_app_once() {
     stop_with_quit(100);
 }
 
 /// The app's port is closed for longer than a leader tolerates outside of a step-down.
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn the_wrapper_exits_after_an_app_that_saves_with_its_port_closed() {
     stop_with_quit(5000);
 }

@@ -64,7 +64,7 @@ impl Leader {
 
 /// Without extends, this TTL would have expired before the last signal.
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn a_process_without_a_signal_gets_one_before_sigkill_even_with_a_short_ttl() {
     let leader = Leader::start(&["--stop-timeout", "6s", "--ttl", "2s", "--node-timeout", "400ms"], HANDLING_PARENT, 0);
     let began = boot_ms();
@@ -80,7 +80,7 @@ fn a_process_without_a_signal_gets_one_before_sigkill_even_with_a_short_ttl() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn a_lost_lock_signals_all_processes_at_once() {
     let leader = Leader::start(LONG_STOP, HANDLING_PARENT, 0);
     leader.partition();
@@ -90,7 +90,7 @@ fn a_lost_lock_signals_all_processes_at_once() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn a_hung_wrapper_has_all_processes_signalled_at_once() {
     let leader = Leader::start(LONG_STOP, HANDLING_PARENT, 0);
     leader.replica.stop();
@@ -99,7 +99,7 @@ fn a_hung_wrapper_has_all_processes_signalled_at_once() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn a_lock_that_is_lost_during_a_planned_stop_brings_the_signal_forward() {
     let leader = Leader::start(LONG_STOP, HANDLING_PARENT, 0);
     leader.replica.term();
@@ -111,7 +111,7 @@ fn a_lock_that_is_lost_during_a_planned_stop_brings_the_signal_forward() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn the_child_of_a_process_that_ignores_the_signal_gets_it_at_once() {
     let leader = Leader::start(LONG_STOP, IGNORING_PARENT, 0);
     leader.stop();
@@ -120,7 +120,7 @@ fn the_child_of_a_process_that_ignores_the_signal_gets_it_at_once() {
 
 /// The script stands for the shell that npm starts without `exec`, which dies of the signal.
 #[test]
-#[ignore = "needs Python and tini"]
+#[ignore = "needs python, tini"]
 fn a_process_gets_the_signal_when_its_parent_has_exited() {
     let leader = Leader::start(LONG_STOP, &["tini", "--", "sh", "-c", "\"$@\"; exit $?", "sh"], 300);
     leader.stop();
@@ -128,7 +128,7 @@ fn a_process_gets_the_signal_when_its_parent_has_exited() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn a_process_that_is_suspended_during_the_stop_is_continued_with_its_signal() {
     let script = ["sh", "-c", "trap 'sleep 0.3; kill -STOP $!; exit' TERM; \"$@\" & wait", "sh"];
     let leader = Leader::start(LONG_STOP, &script, 0);
@@ -137,7 +137,7 @@ fn a_process_that_is_suspended_during_the_stop_is_continued_with_its_signal() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn all_signals_every_process_at_once() {
     let leader = Leader::start(&[LONG_STOP, &["--stop-target", "all"]].concat(), HANDLING_PARENT, 0);
     leader.stop();
@@ -146,7 +146,7 @@ fn all_signals_every_process_at_once() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn program_signals_no_child_while_cmd_runs() {
     let leader = Leader::start(&["--stop-timeout", "2s", "--stop-target", "program"], HANDLING_PARENT, 0);
     leader.stop();
@@ -156,7 +156,7 @@ fn program_signals_no_child_while_cmd_runs() {
 }
 
 #[test]
-#[ignore = "needs Python and tini"]
+#[ignore = "needs python, tini"]
 fn work_that_outlasts_half_of_the_stop_timeout_gets_one_signal() {
     let leader = Leader::start(&["--stop-timeout", "10s"], &["tini", "--"], 5500);
     leader.stop();
@@ -166,7 +166,7 @@ fn work_that_outlasts_half_of_the_stop_timeout_gets_one_signal() {
 
 /// The script's pause keeps the kernel from merging its signal with one of the watchdog.
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn the_app_behind_a_script_that_forwards_the_signal_gets_it_once() {
     for shell in ["sh", "bash"] {
         let script = [shell, "-c", "trap 'sleep 0.3; kill $!; wait' TERM; \"$@\" & wait", shell];
@@ -183,7 +183,7 @@ fn with_trap(shell: &str) -> [&str; 4] {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn a_script_with_a_trap_stops_cleanly_before_sigkill() {
     let leader = Leader::start(&["--stop-timeout", "10s"], &with_trap("sh"), 0);
     leader.stop();
@@ -193,7 +193,7 @@ fn a_script_with_a_trap_stops_cleanly_before_sigkill() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "needs python"]
 fn a_script_with_a_trap_stops_without_delay_with_all() {
     for shell in ["sh", "bash"] {
         let leader = Leader::start(&[LONG_STOP, &["--stop-target", "all"]].concat(), &with_trap(shell), 0);

@@ -59,7 +59,7 @@ fn accepts_flags(binary: &Path, command: &str, flags: &[&str]) -> bool {
 }
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn every_released_command_flag_and_env_var_still_exists() {
     let both = Binaries::find();
     let last: BTreeMap<String, _> =
@@ -81,7 +81,7 @@ fn every_released_command_flag_and_env_var_still_exists() {
 }
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn every_exit_code_means_the_same() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -140,7 +140,7 @@ const JOB_FLAGS: [&str; 2] = [
 ];
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn a_job_with_a_priority_or_a_schedule_ends_the_same() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -158,7 +158,7 @@ fn a_job_with_a_priority_or_a_schedule_ends_the_same() {
 const APP_FLAGS: [&str; 2] = ["--stop-target", "--app-detect"];
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn stop_target_and_app_detect_have_the_same_effect() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -184,7 +184,7 @@ fn stop_target_and_app_detect_have_the_same_effect() {
 const LIVENESS_CHECK: &str = "--liveness-check";
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn a_failed_liveness_check_has_the_same_effect() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -203,7 +203,7 @@ fn a_failed_liveness_check_has_the_same_effect() {
 const FAILURE_FLAGS: [&str; 2] = ["--readiness-check", "--exit-on-failure"];
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn a_readiness_check_and_an_exit_on_failure_have_the_same_effect() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -236,7 +236,7 @@ const PROXY_SETTINGS: [[&str; 2]; 5] = [
 
 /// A replica with the proxy stores its peer address in the lock's value, between its identity and the nonce.
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn each_build_reads_a_holder_with_a_peer_address() {
     let both = Binaries::find();
     let servers = Servers::start(3);
@@ -386,7 +386,7 @@ fn documentation() -> String {
 
 /// Covers the metrics that need a feature or a cluster. `tests/docs.rs` compares today's page with the binary.
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn every_released_metric_keeps_its_type_and_labels() {
     let current = table(METRICS, ALL_METRICS);
     for row in released_table(METRICS, ALL_METRICS) {
@@ -397,7 +397,7 @@ fn every_released_metric_keeps_its_type_and_labels() {
 
 /// Covers the routes of `--control`, and those of `--listen` that need the proxy.
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn every_released_route_of_a_leader_with_the_proxy_responds_the_same() {
     let both = Binaries::find();
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -536,7 +536,7 @@ fn trigger_events(both: &Binaries, servers: &mut [Server], pairs: &[Pair]) {
 }
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn endpoints_metrics_and_log_events_stay_compatible() {
     let (both, files, certificates) = (Binaries::find(), TempDir::new(), Certificates::generate());
     let mut servers = nodes(&certificates);
@@ -614,7 +614,7 @@ fn endpoints_metrics_and_log_events_stay_compatible() {
 /// Each build reads the other's state without warnings: a lock that is held by a killed leader, is released, has lost
 /// its key to eviction, or is in the middle of a leadership.
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn each_build_reads_the_redis_state_of_the_other() {
     let both = Binaries::find();
     let servers = Servers::start(3);

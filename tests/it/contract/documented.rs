@@ -91,7 +91,7 @@ fn is_restarted(policy: &str, code: i32) -> bool {
 /// policy of the Compose file. They restart it after 100 ms and double the delay each time, unless the container has
 /// run for ten seconds.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_documented_compose_file_outlasts_a_failing_job() {
     let (nodes, job) = (Nodes::start(None), Job::failing(scale().pick(FAILURES / 2, FAILURES)));
     let (_programs, path) = programs(&job);
@@ -148,7 +148,7 @@ impl Drop for End<'_> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_command_for_several_hosts_outlasts_a_failing_job() {
     // Only the wrapper restarts the job: on each host after 1 s, then after 2 s.
     let (nodes, job) = (Nodes::start(None), Job::failing(4));
@@ -209,7 +209,7 @@ fn the_election_unit_stops_its_service_even_if_redleader_is_killed_as_root() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn shutdown_works_as_documented() {
     let nodes = Servers::start(1);
     let options = ReplicaOptions::new("stops", "a", &nodes.urls()).args(["--ttl", "1s", "--stop-timeout", "2s"]);
@@ -243,7 +243,7 @@ fn shutdown_works_as_documented() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_options_request_is_answered_as_documented() {
     let nodes = Servers::start(1);
     let replica = ReplicaOptions::new("asked", "a", &nodes.urls()).args(["--ttl", "1s"]).start();
@@ -255,7 +255,7 @@ fn an_options_request_is_answered_as_documented() {
 /// Checks the rows about lost keys in the table of failure modes. A deleted key has no effect. A flush of all nodes
 /// costs a quarantine, because it is indistinguishable from a restart.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn lost_keys_have_the_documented_effect() {
     let nodes = Servers::start(3);
     let settings = ["--ttl", "1s", "--node-timeout", "200ms"];

@@ -145,7 +145,7 @@ fn flags_env_vars_and_defaults_match_the_reference() {
 /// Detects a breaking change that the reference pages have followed. `compatibility` covers the other properties of
 /// flags and metrics.
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn defaults_histograms_and_process_metrics_of_the_last_release_are_kept() {
     let (last, _) = last_release();
     for command in commands(&last) {
@@ -216,7 +216,7 @@ fn documented_label_values() -> [(&'static str, &'static str, BTreeSet<String>);
 
 /// The limit is sized for a fleet of a hundred locks with three replicas each.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_with_three_nodes_has_at_most_400_series() {
     let servers = Servers::start(3);
     let replica = start("job", &binary(), &servers);
@@ -248,7 +248,7 @@ pub fn sample(line: &str) -> (String, BTreeMap<String, String>) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn metrics_labels_and_label_values_match_the_reference() {
     let servers = Servers::start(3);
     let replica = start("job", &binary(), &servers);
@@ -304,7 +304,7 @@ const REPORT_NODE: &str = "node up vote leaseMs quarantineMs latencyMs error";
 const STATUS: &str = "schema lock holder holderKind token since appFault quorum nodes replica";
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn json_fields_match_the_contract() {
     let servers = Servers::start(3);
     let replica =

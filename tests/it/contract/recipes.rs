@@ -30,7 +30,7 @@ fn start_jobs(host: &str, crontab: &str) -> Vec<Process> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn each_job_of_the_documented_crontab_runs_on_one_of_three_hosts() {
     let nodes = Nodes::start(Some(PASSWORD));
     let (directory, _) = search_path();
@@ -84,7 +84,7 @@ fn a_second_documented_unit_starts_on_the_same_host_as_root() {
 
 /// The fake API server holds the objects of a rollout, which only the controllers of a cluster would create.
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn the_documented_wait_for_a_rollout_ignores_the_old_leader_fake() {
     let kubernetes = FakeKubernetes::start();
     let nodes = Servers::start(1);

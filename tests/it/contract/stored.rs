@@ -124,7 +124,7 @@ fn assert_no_quarantine_or_warning(replica: &Replica, server: &Server, born: &st
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_held_lock_is_reported_and_respected_until_it_expires() {
     let nodes = Servers::start(1);
     let recording = Recording::parse(HELD).without_restart(&nodes[0]);
@@ -147,7 +147,7 @@ fn a_held_lock_is_reported_and_respected_until_it_expires() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_held_lock_is_respected_after_its_key_was_evicted() {
     let nodes = Servers::start(1);
     let recording = Recording::parse(HELD).without_restart(&nodes[0]);
@@ -161,7 +161,7 @@ fn a_held_lock_is_respected_after_its_key_was_evicted() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_released_lock_is_acquired_with_a_larger_token() {
     let nodes = Servers::start(1);
     let recording = Recording::parse(RELEASED).without_restart(&nodes[0]);
@@ -177,7 +177,7 @@ fn a_released_lock_is_acquired_with_a_larger_token() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_token_outlasts_a_restart_of_the_redis_node() {
     let nodes = Servers::start(1);
     let recording = Recording::parse(RELEASED);
@@ -189,7 +189,7 @@ fn the_token_outlasts_a_restart_of_the_redis_node() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_standby_forwards_to_the_peer_address_of_the_holder() {
     // The recorded port may belong to another process here.
     let holder = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -214,7 +214,7 @@ fn a_standby_forwards_to_the_peer_address_of_the_holder() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_leader_json_keeps_every_field_with_its_type_and_meaning() {
     let nodes = Servers::start(1);
     Recording::parse(RELEASED).without_restart(&nodes[0]).load(&nodes[0]);

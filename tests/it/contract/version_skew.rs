@@ -211,7 +211,7 @@ fn requests_have_the_released_format() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn replies_and_stored_state_have_the_released_format() {
     let fixture = &fixture();
     for flavour in Flavour::ALL {
@@ -252,7 +252,7 @@ fn replies_and_stored_state_have_the_released_format() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_state_that_a_released_version_left_is_understood() {
     let fixture = &fixture();
     for flavour in Flavour::ALL {
@@ -313,7 +313,7 @@ pub fn last_release() -> (PathBuf, String) {
 }
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn a_replica_of_the_last_release_and_one_of_this_build_elect_and_exclude_each_other() {
     let (last, versions) = last_release();
     let servers = Servers::start(3);
@@ -357,7 +357,7 @@ fn a_replica_of_the_last_release_and_one_of_this_build_elect_and_exclude_each_ot
 }
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn a_replica_of_the_last_release_leaves_a_lock_to_the_named_one() {
     const HANDOVERS: usize = 20;
     let (last, _) = last_release();

@@ -131,7 +131,7 @@ fn a_wrapper_recovers_a_lock_only_if_alone_in_the_same_cgroup_as_root() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_process_with_the_same_fingerprint_recovers_nothing_while_the_leader_lives() {
     let lock = Lock::new("namesake");
     let duplicate = || lock.replica(&format!("{LISTEN_OFF}; exec"));
@@ -146,7 +146,7 @@ fn a_process_with_the_same_fingerprint_recovers_nothing_while_the_leader_lives()
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_sidecar_does_not_recover_the_lock_of_one_that_serves_another_port() {
     let lock = Lock::new("other-port");
     lock.elect_and_kill(lock.sidecar(SAME_HOST));
@@ -155,7 +155,7 @@ fn a_sidecar_does_not_recover_the_lock_of_one_that_serves_another_port() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_sidecar_does_not_recover_the_lock_of_one_with_another_file_or_control_socket() {
     let (lock, here, elsewhere) = (Lock::new("other-file"), TempDir::new(), TempDir::new());
     let sidecar = |directory: &TempDir, file| {
@@ -178,7 +178,7 @@ fn a_sidecar_does_not_recover_the_lock_of_one_with_another_file_or_control_socke
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_taken_instance_lock_is_a_warning() {
     let lock = Lock::new("taken");
     let first = lock.replica(SAME_HOST).start();
@@ -237,7 +237,7 @@ fn a_descendant_that_leaves_the_cgroup_is_reported_as_root() {
 
 /// The mutant imitates a clone of a running VM, which has the same host fingerprint and its own instance lock.
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn a_vm_clone_recovers_the_lock_and_the_original_steps_down_at_its_next_extend() {
     with_timers(|timers| {
         let nodes = Servers::start(3);

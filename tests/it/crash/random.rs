@@ -31,7 +31,7 @@ fn parts(leader: &Replica, descendant: u32) -> [u32; 5] {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn random_kills_of_wrapper_processes_never_cause_overlapping_work() {
     let (nodes, (threads, rounds)) = (Servers::start(3), scale().pick((2, 8), (4, 200)));
     let released = in_threads("wrappers", threads, |lock, mut rng| {
@@ -75,7 +75,7 @@ fn random_kills_of_wrapper_processes_never_cause_overlapping_work() {
 
 /// An app may work until the last validity that its sidecar has reported expires.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn random_sidecar_kills_never_let_another_replica_lead_within_the_reported_validity() {
     let (nodes, (threads, rounds)) = (Servers::start(3), scale().pick((3, 2), (10, 20)));
     let moved = in_threads("sidecars", threads, |lock, mut rng| {

@@ -20,7 +20,7 @@ pub(super) fn wait_past_crash_loop_window(leader: &Replica, timers: Timers) -> u
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_restarted_sidecar_leads_with_a_larger_token_and_no_other_leader_in_between() {
     with_timers(|timers| {
         let nodes = Flavour::ALL.map(|flavour| Server::start(flavour, ServerOptions::new()));
@@ -54,7 +54,7 @@ fn a_restarted_sidecar_leads_with_a_larger_token_and_no_other_leader_in_between(
 }
 
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn a_crash_loop_loses_the_lock() {
     with_timers(|timers| {
         for (binary, outcome) in [(test_support::binary(), "left"), (mutant_binary("CrashLoopKeeps"), "moved")] {
@@ -74,7 +74,7 @@ fn a_crash_loop_loses_the_lock() {
 }
 
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn a_sidecar_recovers_from_a_panic_in_the_same_process_unless_it_has_just_started() {
     with_timers(|timers| {
         let (nodes, lock) = (Servers::start(3), unique_lock("panic"));
@@ -97,7 +97,7 @@ fn a_sidecar_recovers_from_a_panic_in_the_same_process_unless_it_has_just_starte
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_panic_of_a_rust_program_waits_for_the_release() {
     with_timers(|timers| {
         let nodes = Servers::start(3);

@@ -26,7 +26,7 @@ fn next_write_us(witness: &Witness, token: u64) -> u64 {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_next_replica_works_long_before_the_key_of_a_killed_wrapper_expires() {
     let (nodes, witness, lock) = (Servers::start(3), Witness::new(), unique_lock("killed"));
     let mut leader = wrapper(&lock, "first", &nodes, &witness).start();
@@ -73,7 +73,7 @@ fn has_released(wrapper: &Replica, reaper: u32) -> bool {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_lock_of_a_kept_job_and_of_work_that_a_daemon_runs_has_to_expire() {
     with_timers(|timers| {
         let nodes = Servers::start(1);
@@ -91,7 +91,7 @@ fn the_lock_of_a_kept_job_and_of_work_that_a_daemon_runs_has_to_expire() {
 
 /// A stopped wrapper may resume and report that it leads.
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn the_reaper_does_not_release_the_lock_of_a_stopped_wrapper() {
     with_timers(|timers| {
         for (binary, is_mutant) in [(binary(), false), (mutant_binary("ReaperIgnoresWrapper"), true)] {
@@ -110,7 +110,7 @@ fn the_reaper_does_not_release_the_lock_of_a_stopped_wrapper() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_reaper_of_an_earlier_child_does_not_release_the_lock() {
     with_timers(|timers| {
         let (nodes, lock) = (Servers::start(1), unique_lock("earlier"));
@@ -129,7 +129,7 @@ fn the_reaper_of_an_earlier_child_does_not_release_the_lock() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn release_lock_fails_without_proof_and_reports_unavailable_nodes() {
     let (nodes, lock, closed) = (Servers::start(1), unique_lock("command"), Port::claim());
     let release_lock = |node: &str, more: &[&str]| {

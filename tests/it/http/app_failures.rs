@@ -101,7 +101,7 @@ fn wait_for_work(pods: &[Pod], since: u64) -> u64 {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_leader_without_its_app_yields_again_and_again() {
     with_timers_from(TTL, |timers| {
         let nodes = Servers::start(1);
@@ -139,19 +139,19 @@ fn a_restarted_sidecar_without_its_app_lets_the_lock_expire(check: Check) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_restarted_sidecar_does_not_recover_its_lock_while_the_port_is_closed() {
     a_restarted_sidecar_without_its_app_lets_the_lock_expire(Check::Detect);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_restarted_sidecar_does_not_recover_its_lock_while_the_check_fails() {
     a_restarted_sidecar_without_its_app_lets_the_lock_expire(Check::File);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_restarted_sidecar_recovers_its_lock_if_its_app_runs() {
     with_timers_from(TTL, |timers| {
         let nodes = Servers::start(1);
@@ -202,20 +202,20 @@ fn random_failures(check: Check) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn after_random_failures_a_replica_with_an_open_port_leads() {
     random_failures(Check::Detect);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn after_random_failures_a_replica_that_passes_its_check_leads() {
     random_failures(Check::File);
 }
 
 /// gVisor lacks sock_diag, and lists sockets in random order. Both are imitated, since the tests cannot run it.
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root, strace"]
 fn a_listener_after_a_connection_in_the_socket_table_is_found_with_strace_as_root() {
     let (nodes, tables) = (Servers::start(1), TempDir::new());
     let row = |port: &str, state: &str| format!("0: 0100007F:{port} 00000000:0000 {state} 0:0 0:0 0 0 0 1\n");
@@ -231,12 +231,12 @@ fn a_listener_after_a_connection_in_the_socket_table_is_found_with_strace_as_roo
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_sidecar_container_of_another_name_is_not_taken_for_the_app_on_fake_kubernetes() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     kubernetes.add_pod("a");
     kubernetes.edit(&pod_path("a"), |pod| {
-        let sidecar = json!({"name": "elector", "image": "registry.example:5000/redleader:0.16.0"});
+        let sidecar = json!({"name": "elector", "image": "registry.example:5000/redleader:0.17.0"});
         pod["spec"] = json!({"restartPolicy": "Always", "containers": [sidecar, {"name": "app"}]});
         pod["status"]["containerStatuses"] = json!([{"name": "elector", "state": {"running": {}}}]);
     });
@@ -246,7 +246,7 @@ fn a_sidecar_container_of_another_name_is_not_taken_for_the_app_on_fake_kubernet
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_boolean_word_is_rejected_where_a_value_is_expected() {
     let nodes = Servers::start(1);
     for (variable, value, expected) in [

@@ -71,7 +71,7 @@ fn boot_time(line: &test_support::LogLine) -> u64 {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_unhealthy_app_never_leads_while_a_peer_is_healthy() {
     let (nodes, directory) = (Servers::start(3), TempDir::new());
     let apps = [("a", false), ("b", true), ("c", true)].map(|(who, is)| FileApp::new(&directory, who, is));
@@ -110,7 +110,7 @@ fn an_unhealthy_app_never_leads_while_a_peer_is_healthy() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn if_all_apps_are_unhealthy_one_leads_after_the_grace_and_yields_to_one_that_recovers() {
     let (nodes, directory) = (Servers::start(3), TempDir::new());
     let apps = [("a", true), ("b", false)].map(|(who, is)| FileApp::new(&directory, who, is));
@@ -156,7 +156,7 @@ fn if_all_apps_are_unhealthy_one_leads_after_the_grace_and_yields_to_one_that_re
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_flapping_app_leads_less_and_less_often_and_does_not_disturb_a_healthy_leader() {
     let (nodes, directory) = (Servers::start(3), TempDir::new());
     let app = FileApp::new(&directory, "a", true);
@@ -241,7 +241,7 @@ impl HttpApp {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_app_that_hangs_or_fails_over_http_costs_its_leadership_but_no_extend() {
     let nodes = Servers::start(3);
     let app = HttpApp::start();
@@ -284,7 +284,7 @@ fn count_processes(word: &str) -> usize {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_check_command_gets_no_secret_and_is_killed_with_its_descendants() {
     let node = Server::start(Flavour::Redis70, ServerOptions::new().password("S3cr3tT0ken"));
     let (url, directory) = (format!("redis://{}", node.address()), TempDir::new());
@@ -321,7 +321,7 @@ fn a_check_command_gets_no_secret_and_is_killed_with_its_descendants() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_invalid_check_is_rejected_and_one_that_cannot_run_is_logged() {
     let nodes = Servers::start(1);
     for (check, expected) in [
@@ -351,7 +351,7 @@ fn detecting(nodes: &Servers, who: &str, port: &Port) -> ReplicaOptions {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_lock_goes_to_a_replica_whose_app_has_its_port_open() {
     let (nodes, ports) = (Servers::start(1), [(); 3].map(|()| Port::claim()));
     // Imitate an app that binds only the pod's address.
@@ -376,7 +376,7 @@ fn the_lock_goes_to_a_replica_whose_app_has_its_port_open() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_leader_that_is_stopped_keeps_the_lock_while_its_app_has_its_port_open() {
     let (nodes, port) = (Servers::start(1), Port::claim());
     let _app = TcpListener::bind(port.address()).unwrap();
@@ -389,7 +389,7 @@ fn a_leader_that_is_stopped_keeps_the_lock_while_its_app_has_its_port_open() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_app_that_opens_its_port_only_when_it_leads_gets_the_lock_and_keeps_it() {
     let (nodes, port) = (Servers::start(1), Port::claim());
     let a = detecting(&nodes, "a", &port).start();
@@ -401,7 +401,7 @@ fn an_app_that_opens_its_port_only_when_it_leads_gets_the_lock_and_keeps_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_leader_that_drains_outlasts_its_failing_check_until_the_drain_is_undone() {
     const SPARED: &str = "app not healthy: keeping the lock during the drain";
     let nodes = Servers::start(1);

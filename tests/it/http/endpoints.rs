@@ -133,7 +133,7 @@ impl Stream {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn each_path_answers_as_documented_in_each_state() {
     let mut servers = Servers::start(3);
     servers.iter_mut().for_each(Server::kill);
@@ -179,7 +179,7 @@ fn each_path_answers_as_documented_in_each_state() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_stream_reports_a_campaign_while_it_lasts() {
     let servers = Servers::start(3);
     let paths: Vec<Proxy> = servers.addresses().iter().map(|address| Proxy::start(address)).collect();
@@ -211,7 +211,7 @@ fn the_stream_reports_a_campaign_while_it_lasts() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn requests_are_limited() {
     let servers = Servers::start(1);
     let replica = options("a", &servers.urls()).start();
@@ -249,7 +249,7 @@ fn requests_are_limited() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_thousand_idle_connections_do_not_disturb_the_election() {
     let servers = Servers::start(3);
     let replica = options("a", &servers.urls()).args(["--log-level", "debug"]).start();
@@ -300,7 +300,7 @@ fn open_stalled_connections(replica: &Replica) -> Vec<TcpStream> {
 
 /// Reported against another project: <https://github.com/tokio-rs/axum/issues/2611>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn open_connections_delay_neither_release_nor_exit() {
     let servers = Servers::start(3);
     for with_connections in [false, true] {
@@ -328,7 +328,7 @@ fn open_connections_delay_neither_release_nor_exit() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_existing_connection_gets_503_during_shutdown() {
     let servers = Servers::start(3);
     let replica = ReplicaOptions::new("job", "a", &servers.urls())
@@ -364,7 +364,7 @@ fn wait(servers: &Servers, more: &[&str]) -> Output {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn status_and_wait_exit_with_the_code_of_their_result() {
     let mut servers = Servers::start(3);
     let nobody = wait(&servers, &["--timeout", "300ms"]);
@@ -440,7 +440,7 @@ fn status_and_wait_exit_with_the_code_of_their_result() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn resign_and_drain_work_on_each_kind_of_control_socket() {
     let directory = TempDir::new();
     let socket = format!("unix:{}", directory.join("control").display());
@@ -474,7 +474,7 @@ fn resign_and_drain_work_on_each_kind_of_control_socket() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn control_rejects_unknown_paths_and_parameters() {
     let servers = Servers::start(1);
     let control = Port::claim();
@@ -562,7 +562,7 @@ fn a_port_without_a_host_is_served_on_ipv4_and_ipv6() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_identity_does_not_read_as_the_lack_of_a_leader() {
     for identity in ["nobody", "foreign"] {
         let nodes = Servers::start(1);

@@ -30,127 +30,127 @@ const TTL: &str = "4s";
 const LONG_TASK: Units = Units::Task { steps: 100 };
 
 #[test]
-#[ignore = "needs mypy"]
+#[ignore = "needs python-libraries"]
 fn python_works_only_while_it_leads() {
     works_only_while_it_leads(&python(Units::AsDocumented));
 }
 
 #[test]
-#[ignore = "needs mypy"]
+#[ignore = "needs python-libraries"]
 fn python_never_overlaps() {
     overlap::never_overlaps(&python(Units::Longest), &[]);
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn go_works_only_while_it_leads() {
     works_only_while_it_leads(&go(Units::AsDocumented));
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn go_never_overlaps() {
     overlap::never_overlaps(&go(Units::Longest), &[]);
 }
 
 #[test]
-#[ignore = "needs a JDK"]
+#[ignore = "needs java"]
 fn java_works_only_while_it_leads() {
     works_only_while_it_leads(&java(Units::AsDocumented));
 }
 
 #[test]
-#[ignore = "needs a JDK"]
+#[ignore = "needs java"]
 fn java_never_overlaps() {
     overlap::never_overlaps(&java(Units::Longest), &[]);
 }
 
 #[test]
-#[ignore = "needs Node.js and TypeScript"]
+#[ignore = "needs typescript"]
 fn node_js_works_only_while_it_leads() {
     works_only_while_it_leads(&node_js(Units::AsDocumented));
 }
 
 #[test]
-#[ignore = "needs Node.js and TypeScript"]
+#[ignore = "needs typescript"]
 fn node_js_never_overlaps() {
     overlap::never_overlaps(&node_js(Units::Longest), &[]);
 }
 
 #[test]
-#[ignore = "needs .NET"]
+#[ignore = "needs dotnet"]
 fn dotnet_works_only_while_it_leads() {
     works_only_while_it_leads(&dotnet(Units::AsDocumented));
 }
 
 #[test]
-#[ignore = "needs .NET"]
+#[ignore = "needs dotnet"]
 fn dotnet_never_overlaps() {
     overlap::never_overlaps(&dotnet(Units::Longest), &[]);
 }
 
 #[test]
-#[ignore = "needs mypy"]
+#[ignore = "needs python-libraries"]
 fn python_reading_the_file_of_a_sidecar_never_overlaps() {
     overlap::never_overlaps(&file_reader(), &[]);
 }
 
 #[test]
-#[ignore = "needs mypy"]
+#[ignore = "needs python-libraries"]
 fn python_reading_the_file_of_a_wrapper_never_overlaps() {
     overlap::never_overlaps(&file_reader(), &["sleep", "600"]);
 }
 
 #[test]
-#[ignore = "needs mypy"]
+#[ignore = "needs python-libraries"]
 fn python_warns_once() {
     warnings::warn_once(&[python(Units::AsDocumented), python(LONG_TASK), python_asyncio(LONG_TASK), file_reader()]);
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn go_warns_once() {
     warnings::warn_once(&[Units::AsDocumented, LONG_TASK].map(go));
 }
 
 #[test]
-#[ignore = "needs a JDK"]
+#[ignore = "needs java"]
 fn java_warns_once() {
     warnings::warn_once(&[Units::AsDocumented, LONG_TASK].map(java));
 }
 
 #[test]
-#[ignore = "needs Node.js and TypeScript"]
+#[ignore = "needs typescript"]
 fn node_js_warns_once() {
     warnings::warn_once(&[Units::AsDocumented, LONG_TASK].map(node_js));
 }
 
 #[test]
-#[ignore = "needs .NET"]
+#[ignore = "needs dotnet"]
 fn dotnet_warns_once() {
     warnings::warn_once(&[dotnet(Units::AsDocumented)]);
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn go_withdraws_its_promise() {
     long_tasks::withdraw_their_promise(go);
 }
 
 #[test]
-#[ignore = "needs a JDK"]
+#[ignore = "needs java"]
 fn java_withdraws_its_promise() {
     long_tasks::withdraw_their_promise(java);
 }
 
 #[test]
-#[ignore = "needs Node.js and TypeScript"]
+#[ignore = "needs typescript"]
 fn node_js_withdraws_its_promise() {
     long_tasks::withdraw_their_promise(node_js);
 }
 
 #[test]
-#[ignore = "needs Node.js and TypeScript"]
+#[ignore = "needs typescript"]
 fn node_js_ignores_the_proxy_of_its_environment() {
     let nodes = Servers::start(1);
     let sidecar = Sidecar::start(&long_tasks::lock(&nodes), TTL, &nodes.urls());
@@ -212,28 +212,35 @@ macro_rules! task_tests {
 }
 
 // A Go task returns no error, and its panic ends the process.
-task_tests!(go_tasks, go, "needs Go", may_return_while_a_timer_runs);
+task_tests!(go_tasks, go, "needs go", may_return_while_a_timer_runs);
 task_tests!(
     node_js_tasks,
     node_js,
-    "needs Node.js and TypeScript",
+    "needs typescript",
     may_return_while_a_timer_runs,
     may_throw_once,
     may_always_throw
 );
-task_tests!(java_tasks, java, "needs a JDK", may_return_while_a_timer_runs, may_throw_once, may_always_throw);
-task_tests!(python_tasks, python, "needs mypy", may_return_while_a_timer_runs, may_throw_once, may_always_throw);
+task_tests!(java_tasks, java, "needs java", may_return_while_a_timer_runs, may_throw_once, may_always_throw);
+task_tests!(
+    python_tasks,
+    python,
+    "needs python-libraries",
+    may_return_while_a_timer_runs,
+    may_throw_once,
+    may_always_throw
+);
 // A coroutine has no context through which its return could cancel a timer.
-task_tests!(python_asyncio_tasks, python_asyncio, "needs mypy", may_always_throw);
+task_tests!(python_asyncio_tasks, python_asyncio, "needs python-libraries", may_always_throw);
 
 #[test]
-#[ignore = "needs mypy"]
+#[ignore = "needs python-libraries"]
 fn python_with_a_blocked_event_loop_exits_before_its_successor_works() {
     long_tasks::exit_if_stubborn(|_| python_asyncio(Units::ShortTask("blocks")));
 }
 
 #[test]
-#[ignore = "needs mypy"]
+#[ignore = "needs python-libraries"]
 fn python_with_a_full_stderr_exits_before_its_successor_works() {
     const FILL_STDERR: &str = "import fcntl, os\n\
                                os.dup2(os.pipe()[1], 2)\n\
@@ -242,7 +249,7 @@ fn python_with_a_full_stderr_exits_before_its_successor_works() {
 }
 
 #[test]
-#[ignore = "needs Node.js and TypeScript"]
+#[ignore = "needs typescript"]
 fn node_js_leaves_the_global_timers_usable() {
     // Imports apply to the whole file, so these lines see them, and exit before the sample starts.
     let timer = "await new Promise((resolve) => setTimeout(resolve, 1));\nprocess.exit(0);";
@@ -253,7 +260,7 @@ fn node_js_leaves_the_global_timers_usable() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn go_redsync_replicas_move_to_the_sidecar_by_the_guide() {
     migration::follow_the_guide(&go(LONG_TASK));
 }

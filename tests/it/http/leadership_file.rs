@@ -36,7 +36,7 @@ fn shows_leading(file: &Json, now: u64) -> bool {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_reader_never_sees_an_incomplete_file() {
     let (nodes, directory) = (Servers::start(3), TempDir::new());
     let path = directory.join("leader.json");
@@ -80,7 +80,7 @@ fn a_reader_never_sees_an_incomplete_file() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_file_of_a_killed_process_expires_on_its_own() {
     let (nodes, directory) = (Servers::start(3), TempDir::new());
     let (path, other) = (directory.join("a.json"), directory.join("b.json"));
@@ -111,7 +111,7 @@ fn the_file_of_a_killed_process_expires_on_its_own() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_missing_directory_causes_a_warning_and_no_step_down() {
     let (nodes, directory) = (Servers::start(3), TempDir::new());
     let (inner, moved) = (directory.join("inner"), directory.join("away"));

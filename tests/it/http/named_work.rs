@@ -41,7 +41,7 @@ fn assert_leads_without_promise(leader: &Replica) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn only_the_leader_exports_named_work_until_the_app_ends_it() {
     let nodes = Servers::start(1);
     let (leader, standby) = with_standby(&nodes, options(&nodes, "leader"));
@@ -71,7 +71,7 @@ fn only_the_leader_exports_named_work_until_the_app_ends_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_33rd_name_is_not_monitored_but_its_work_runs() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "leader").start();
@@ -95,7 +95,7 @@ fn the_33rd_name_is_not_monitored_but_its_work_runs() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn another_address_can_neither_name_work_nor_end_it() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "leader").start();
@@ -117,7 +117,7 @@ fn another_address_can_neither_name_work_nor_end_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_malformed_value_is_rejected_and_promises_nothing() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "leader").start();

@@ -28,7 +28,7 @@ impl App {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_kept_connection_ends_with_the_leadership() {
     let nodes = Servers::start(1);
     let [a, b] = ["a", "b"].map(|identity| App::start(identity, &nodes));

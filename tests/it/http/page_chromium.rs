@@ -54,7 +54,7 @@ fn save_screenshot(name: &str, picture: &[u8]) {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium"]
 fn the_page_shows_a_handover_without_a_reload() {
     let servers = Servers::start(3);
     let replicas = replicas(&servers);
@@ -99,7 +99,7 @@ fn the_page_shows_a_handover_without_a_reload() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium"]
 fn the_page_is_accessible_in_every_view() {
     let servers = Servers::start(3);
     let replicas = replicas(&servers);
@@ -146,7 +146,7 @@ fn the_page_is_accessible_in_every_view() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium"]
 fn the_table_of_named_work_updates_and_fits_a_phone() {
     let servers = Servers::start(3);
     let replicas = replicas(&servers);
@@ -174,7 +174,7 @@ fn the_table_of_named_work_updates_and_fits_a_phone() {
 /// Draws the pictures of the manual, which use the font Inter if it is installed.
 /// The replicas resolve the Redis nodes' names in a mount namespace of their own.
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium"]
 fn kubernetes_pod_names_and_host_names_fit_a_phone() {
     let mut servers = Servers::start(3);
     let hosts = ["redis-0.redis", "redis-1.redis", "redis-2.redis"];

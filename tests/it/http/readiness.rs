@@ -19,7 +19,7 @@ fn options<S: AsRef<str>>(identity: &str, urls: &[S]) -> ReplicaOptions {
 
 /// Reported against another project: <https://github.com/cert-manager/cert-manager/pull/5962>
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root, strace"]
 fn a_hung_loop_is_neither_alive_nor_ready_with_strace_as_root() {
     let servers = Servers::start(3);
     let replica = options("a", &servers.urls()).start();
@@ -80,7 +80,7 @@ fn assert_non_leader_metrics(replica: &Replica) {
 
 /// Reported against another project: <https://github.com/numberly/vault-db-injector/issues/88>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn gauges_are_right_at_the_first_scrape_after_a_loss() {
     let servers = Servers::start(3);
     let replica = options("a", &servers.urls()).start();

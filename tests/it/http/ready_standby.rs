@@ -78,7 +78,7 @@ fn wait_until_ready(nodes: &Servers, replica: &Replica) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_unready_leader_hands_over_to_the_best_ready_standby_after_one_app_grace() {
     let nodes = Servers::start(3);
     let [first, second, working] = [(); 3].map(|()| App::start(&["/ready"]));
@@ -107,7 +107,7 @@ fn an_unready_leader_hands_over_to_the_best_ready_standby_after_one_app_grace() 
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_failed_probe_alone_ends_no_leadership_but_a_closed_port_does() {
     let nodes = Servers::start(1);
     let [own, other] = [(); 2].map(|()| App::start(&[]));
@@ -122,7 +122,7 @@ fn a_failed_probe_alone_ends_no_leadership_but_a_closed_port_does() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_draining_leader_keeps_the_lock_while_its_app_is_unready() {
     let nodes = Servers::start(1);
     let [own, other] = [(); 2].map(|()| App::start(&["/ready"]));
@@ -137,7 +137,7 @@ fn a_draining_leader_keeps_the_lock_while_its_app_is_unready() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_is_ready_only_after_its_startup_probe_and_the_delay_of_the_kubelet() {
     let nodes = Servers::start(1);
     let starting = App::start(&["/ready"]);
@@ -154,7 +154,7 @@ fn a_replica_is_ready_only_after_its_startup_probe_and_the_delay_of_the_kubelet(
 }
 
 #[test]
-#[ignore = "needs redis-server and the newest release"]
+#[ignore = "needs release"]
 fn a_sidecar_of_the_last_release_takes_the_lock_and_hands_it_back() {
     let nodes = Servers::start(1);
     let [own, other] = [(); 2].map(|()| App::start(&["/ready"]));

@@ -45,7 +45,7 @@ fn through_every_fault(words: &'static str, env: (&'static str, String), ttl: Du
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries"]
+#[ignore = "needs postgresql, python-libraries"]
 fn the_schedule_commits_each_slot_once_and_catches_up() {
     let postgres = database();
     run_schedule(&postgres, postgres.connection());
@@ -59,7 +59,7 @@ fn run_schedule(postgres: &Postgres, connection: String) {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries"]
+#[ignore = "needs postgresql, python-libraries"]
 fn the_long_job_commits_each_step_once() {
     let postgres = database();
     run_long_job(&postgres, postgres.connection());
@@ -87,13 +87,13 @@ fn behind_pgbouncer(run_example: fn(&Postgres, String)) {
 }
 
 #[test]
-#[ignore = "needs PgBouncer"]
+#[ignore = "needs pgbouncer, postgresql, python-libraries"]
 fn the_schedule_works_behind_pgbouncer() {
     behind_pgbouncer(run_schedule);
 }
 
 #[test]
-#[ignore = "needs PgBouncer"]
+#[ignore = "needs pgbouncer, postgresql, python-libraries"]
 fn the_long_job_works_behind_pgbouncer() {
     behind_pgbouncer(run_long_job);
 }
@@ -104,13 +104,13 @@ fn consume(ttl: Duration) {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn the_consumer_handles_each_message() {
     consume(ttl());
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn the_consumer_works_with_twice_the_ttl() {
     consume(2 * ttl());
 }
@@ -127,19 +127,19 @@ fn assert_flawed(words: &'static str, kind: &str, flaws: fn(&Trial) -> usize) {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_scheduler_that_checks_at_each_tick_loses_slots() {
     assert_flawed("tests/programs/singleton/obvious.py schedule", "lost", |trial| trial.lost().len());
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_long_job_that_checks_once_overlaps() {
     assert_flawed("tests/programs/singleton/obvious.py long_job", "overlapping", |trial| trial.overlapping().len());
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_slow_consumer_that_checks_before_each_message_overlaps() {
     let nodes = Servers::start(1);
     let queue = Queue::start();

@@ -36,7 +36,7 @@ pub(super) fn assert_elected_after(standby: &Replica, valid_until: u64) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_leader_keeps_the_lock_for_the_validity_that_it_has_reported() {
     let resign = |leader: &Replica| assert_eq!(leader.command(&["resign"]).code, 0);
     let resign_and_terminate = |leader: &Replica| {
@@ -54,7 +54,7 @@ fn a_leader_keeps_the_lock_for_the_validity_that_it_has_reported() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_cooldown_begins_when_the_validity_has_ended() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "leader").start();
@@ -65,7 +65,7 @@ fn a_cooldown_begins_when_the_validity_has_ended() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_validity_in_a_stream_event_also_delays_the_release() {
     let nodes = Servers::start(1);
     let (leader, standby) = with_standby(&nodes, options(&nodes, "leader"));
@@ -78,7 +78,7 @@ fn a_validity_in_a_stream_event_also_delays_the_release() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_classic_answer_that_names_this_replica_delays_the_release() {
     // Without `for`, the promise is the whole validity, of which an extend interval may have passed.
     for (path, promised_ms, source) in [("/", 1000, "read / without ?for="), ("/?for=1s", 1000, "in its ?for=")] {
@@ -96,7 +96,7 @@ fn the_classic_answer_that_names_this_replica_delays_the_release() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_classic_answer_does_not_name_a_standby_whose_identity_holds_the_lock() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "twin").start();
@@ -123,7 +123,7 @@ fn the_classic_answer_promises_nothing_to_a_remote_client_as_root() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_restarted_sidecar_honours_the_validity_that_the_dead_process_reported() {
     let (nodes, port) = (Servers::start(1), Arc::new(Port::claim()));
     let sidecar = options(&nodes, "leader").port(&port);
@@ -140,7 +140,7 @@ fn a_restarted_sidecar_honours_the_validity_that_the_dead_process_reported() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_parameter_for_limits_the_validity() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "leader").start();
@@ -154,7 +154,7 @@ fn the_parameter_for_limits_the_validity() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn observers_do_not_delay_a_handover() {
     let nodes = Servers::start(1);
     let (leader, _standby) = with_standby(&nodes, options(&nodes, "leader"));
@@ -173,7 +173,7 @@ fn observers_do_not_delay_a_handover() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_delayed_handover_names_the_validity_and_its_source() {
     let nodes = Servers::start(1);
     let directory = TempDir::new();
@@ -199,7 +199,7 @@ fn a_delayed_handover_names_the_validity_and_its_source() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_validity_that_the_ttl_cannot_give_is_logged_once() {
     let nodes = Servers::start(1);
     let replica = ReplicaOptions::new("short", "a", &nodes.urls()).args(["--ttl", "2s"]).start();
@@ -215,7 +215,7 @@ fn a_validity_that_the_ttl_cannot_give_is_logged_once() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn resign_names_the_promise_that_delays_it() {
     let nodes = Servers::start(1);
     let leader = ReplicaOptions::new("promised", "leader", &nodes.urls()).start();

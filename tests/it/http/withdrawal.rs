@@ -27,7 +27,7 @@ fn resign(leader: &Replica) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_successor_is_elected_before_a_withdrawn_promise_would_have_ended() {
     let nodes = Servers::start(1);
     let (leader, standby) = with_standby(&nodes, options(&nodes, "leader").args(["--log-level", "debug"]));
@@ -45,7 +45,7 @@ fn a_successor_is_elected_before_a_withdrawn_promise_would_have_ended() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_promise_that_is_withdrawn_before_the_step_down_delays_nothing() {
     let nodes = Servers::start(1);
     let (leader, standby) = with_standby(&nodes, options(&nodes, "leader"));
@@ -58,7 +58,7 @@ fn a_promise_that_is_withdrawn_before_the_step_down_delays_nothing() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_forged_or_outdated_withdrawal_ends_no_promise() {
     let nodes = Servers::start(1);
     let (leader, standby) = with_standby(&nodes, options(&nodes, "leader"));
@@ -72,7 +72,7 @@ fn a_forged_or_outdated_withdrawal_ends_no_promise() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_withdrawal_leaves_the_shorter_promise_of_a_check() {
     let nodes = Servers::start(1);
     let (leader, standby) = with_standby(&nodes, options(&nodes, "leader"));
@@ -87,7 +87,7 @@ fn a_withdrawal_leaves_the_shorter_promise_of_a_check() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_requests_of_the_reference_work_as_printed() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "leader").start();

@@ -257,7 +257,7 @@ fn wait_for_kind(replica: &Replica, kind: &str) {
 
 /// Reported against another project: <https://github.com/plastic-labs/honcho/issues/866>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_secret_in_every_input_appears_nowhere_while_all_is_well() {
     let mut outputs = Outputs::free_of(&SECRET_PARTS);
     let servers = Servers::start(3);
@@ -302,7 +302,7 @@ fn a_secret_in_every_input_appears_nowhere_while_all_is_well() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_secret_in_every_input_appears_nowhere_while_nothing_works() {
     let mut outputs = Outputs::free_of(&SECRET_PARTS);
     let servers = Servers::start(3);

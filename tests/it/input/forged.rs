@@ -78,7 +78,7 @@ fn in_pod(kubernetes: &FakeKubernetes, nodes: &Servers, flags: &[&str]) -> Comma
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn the_annotation_of_a_lease_is_escaped_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let metadata = json!({"name": "web", "annotations": {"redleader.dev/lock": untrusted_text()}});
@@ -87,7 +87,7 @@ fn the_annotation_of_a_lease_is_escaped_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn an_event_is_escaped_and_sent_with_a_token_that_an_editor_saved_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let lock = format!("theirs{}.", "\u{202e}".repeat(160));

@@ -25,7 +25,7 @@ fn is_published(replica: &Replica) -> bool {
 
 /// Reported against another project: <https://github.com/hashicorp/vault-helm/issues/318>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_publisher_without_pod_information_is_rejected_by_name() {
     let run = |flag: &str, env: &[(&str, &str)]| {
         redleader(&["run", "--lock", "job", "--redis", "redis://127.0.0.1:1", "--listen", "off", flag], env)
@@ -55,7 +55,7 @@ fn a_publisher_without_pod_information_is_rejected_by_name() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_wrong_pod_name_is_reported_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = kubernetes.replica("job", "wrong", &nodes.urls(), &[&TIMING[..], &["--kube-label"]].concat()).start();
@@ -68,7 +68,7 @@ fn a_wrong_pod_name_is_reported_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn missing_rbac_permissions_are_named_in_one_line_and_by_doctor_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     for permission in ["patch pods", "patch pods/status", "create leases", "create events"] {
@@ -118,7 +118,7 @@ fn missing_rbac_permissions_are_named_in_one_line_and_by_doctor_fake() {
 ///
 /// Reported against another project: <https://github.com/devantler-tech/platform/pull/2218>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn each_publisher_combination_uses_exactly_the_permissions_that_it_needs_fake() {
     let nodes = Servers::start(1);
     let mut running = Vec::new();
@@ -168,7 +168,7 @@ fn each_publisher_combination_uses_exactly_the_permissions_that_it_needs_fake() 
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_rotated_token_causes_no_error_and_a_rejected_one_causes_one_warning_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let flags = ["--kube-label", "--kube-condition", "--kube-events", "--kube-deletion-cost", "--kube-lease", "web"];
@@ -202,7 +202,7 @@ fn a_rotated_token_causes_no_error_and_a_rejected_one_causes_one_warning_fake() 
 
 /// Reported against another project: <https://github.com/kube-rs/kube/issues/1003>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn certificates_of_every_kind_work_or_are_named_fake() {
     let nodes = Servers::start(1);
     let certs = Certificates::generate();
@@ -239,7 +239,7 @@ fn certificates_of_every_kind_work_or_are_named_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn an_api_server_on_ipv6_works_fake() {
     let (certs, nodes) = (Certificates::generate(), Servers::start(1));
     let kubernetes = FakeKubernetes::start_with(&certs, (certs.server_cert(), certs.server_key()), true);
@@ -251,7 +251,7 @@ fn an_api_server_on_ipv6_works_fake() {
 
 /// Reported against another project: <https://github.com/dask/dask-kubernetes/issues/420>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn only_the_proxy_flag_is_used_and_proxy_env_vars_are_ignored_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let environment = ["HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY", "https_proxy", "http_proxy", "all_proxy"];
@@ -282,7 +282,7 @@ fn only_the_proxy_flag_is_used_and_proxy_env_vars_are_ignored_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_pod_without_a_token_is_rejected_with_the_reason_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     kubernetes.add_pod("a");

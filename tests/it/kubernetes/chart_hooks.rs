@@ -41,7 +41,7 @@ pub fn add_deployment(kubernetes: &FakeKubernetes) {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn wait_succeeds_when_a_ready_pod_of_the_newest_revision_leads_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     add_deployment(&kubernetes);
@@ -121,7 +121,7 @@ fn wait_succeeds_when_a_ready_pod_of_the_newest_revision_leads_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn wait_accepts_a_leader_elsewhere_but_not_the_key_of_a_dead_one_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     add_deployment(&kubernetes);
@@ -138,7 +138,7 @@ fn wait_accepts_a_leader_elsewhere_but_not_the_key_of_a_dead_one_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_hook_job_without_permissions_names_the_missing_rbac_rules_fake() {
     let kubernetes = FakeKubernetes::start();
     for permission in ["get pods", "get deployments", "list pods"] {
@@ -164,7 +164,7 @@ fn a_hook_job_without_permissions_names_the_missing_rbac_rules_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn the_leader_of_a_release_without_labels_gets_one_fake() {
     let kubernetes = FakeKubernetes::start();
     let label = |flags: &[&str]| {

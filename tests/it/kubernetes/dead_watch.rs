@@ -71,7 +71,7 @@ fn the_deletion_cost_alone_reads_nothing() {
 
 /// The cases only wait, so they share one test.
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_routine_read_restarts_a_dead_watch_and_has_no_other_effect_fake() {
     std::thread::scope(|scope| {
         scope.spawn(|| a_dead_watch_is_restarted(FakeKubernetes::freeze_connections));

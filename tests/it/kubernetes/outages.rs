@@ -39,7 +39,7 @@ fn intervals(monitor: &test_support::Monitor) -> Vec<f64> {
 
 /// Reported against another project: <https://github.com/kubernetes-sigs/controller-runtime/issues/3092>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn leadership_is_unaffected_by_an_api_that_hangs_throttles_or_is_down_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "outage", "a", &ALL_PUBLISHERS);
@@ -89,7 +89,7 @@ fn leadership_is_unaffected_by_an_api_that_hangs_throttles_or_is_down_fake() {
 
 /// This includes the watch, which restarts after a 429.
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn every_request_respects_retry_after_fake() {
     const RETRY_AFTER: u32 = 6;
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
@@ -109,7 +109,7 @@ fn every_request_respects_retry_after_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn the_latest_state_wins_under_hangs_of_ten_seconds_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "latest", "a", &ALL_PUBLISHERS[..2]);
@@ -143,7 +143,7 @@ fn the_latest_state_wins_under_hangs_of_ten_seconds_fake() {
 
 /// Reported against another project: <https://github.com/hashicorp/vault/issues/18117>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_partitioned_leader_is_cleared_by_its_successor_and_gets_no_traffic_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "partition", "a", &ALL_PUBLISHERS);
@@ -175,7 +175,7 @@ fn a_partitioned_leader_is_cleared_by_its_successor_and_gets_no_traffic_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_step_down_is_published_after_twenty_errors_in_a_row_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "errors", "a", &ALL_PUBLISHERS[..1]);
@@ -196,7 +196,7 @@ fn a_step_down_is_published_after_twenty_errors_in_a_row_fake() {
 
 /// Without the `watch` permission, the replica does not see that the server applied a request that timed out.
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_label_that_is_set_late_is_corrected_without_a_watch_and_routes_nothing_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     kubernetes.deny("watch pods");
@@ -222,7 +222,7 @@ fn a_label_that_is_set_late_is_corrected_without_a_watch_and_routes_nothing_fake
 
 /// Reported against another project: <https://github.com/kubernetes/client-go/issues/374>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_silently_dropped_connection_is_replaced_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "dropped", "a", &ALL_PUBLISHERS[..1]);
@@ -240,7 +240,7 @@ fn a_silently_dropped_connection_is_replaced_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn an_api_that_hangs_delays_no_release_and_no_exit_beyond_its_bound_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     // Neither the release nor the next win may wait for the API server.
@@ -268,7 +268,7 @@ fn an_api_that_hangs_delays_no_release_and_no_exit_beyond_its_bound_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn routez_is_503_while_a_standby_may_be_labelled_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let leader = start(&kubernetes, &nodes, "routez", "leader", &[]);
@@ -298,7 +298,7 @@ fn routez_is_503_while_a_standby_may_be_labelled_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn routez_is_503_until_a_quorum_has_answered_once_fake() {
     let kubernetes = FakeKubernetes::start();
     let nodes = Servers::start(3);

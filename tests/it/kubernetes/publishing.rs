@@ -37,7 +37,7 @@ fn events(kubernetes: &FakeKubernetes, pod: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn everything_is_published_and_a_steady_state_writes_nothing_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(3));
     let a = start(&kubernetes, &nodes, "steady", "a", &ALL_PUBLISHERS);
@@ -112,7 +112,7 @@ fn everything_is_published_and_a_steady_state_writes_nothing_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_foreign_deletion_cost_is_preserved_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let set_cost = |all: Json| kubernetes.edit(&pod_path("a"), |pod| pod["metadata"]["annotations"] = all.clone());
@@ -127,7 +127,7 @@ fn a_foreign_deletion_cost_is_preserved_fake() {
 
 /// Reported against another project: <https://github.com/sgl-project/rbg/pull/324>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn foreign_fields_are_preserved_and_edits_of_our_fields_are_reverted_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "edits", "a", &ALL_PUBLISHERS);
@@ -182,7 +182,7 @@ fn foreign_fields_are_preserved_and_edits_of_our_fields_are_reverted_fake() {
 
 /// Reported against another project: <https://github.com/operator-framework/operator-lib/issues/156>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn the_label_of_a_dead_leader_is_cleared_by_its_successor_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "dead-leader", "a", &ALL_PUBLISHERS);
@@ -205,7 +205,7 @@ fn the_label_of_a_dead_leader_is_cleared_by_its_successor_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn only_a_pod_with_a_smaller_token_is_cleared_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "smaller", "a", &ALL_PUBLISHERS[..2]);
@@ -233,7 +233,7 @@ fn only_a_pod_with_a_smaller_token_is_cleared_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn another_pod_of_the_same_name_is_left_alone_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "same-name", "a", &ALL_PUBLISHERS[..1]);
@@ -252,7 +252,7 @@ fn another_pod_of_the_same_name_is_left_alone_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_loss_is_an_event_of_its_own_with_reason_and_token_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "loss", "a", &["--kube-events"]);
@@ -283,7 +283,7 @@ fn a_loss_is_an_event_of_its_own_with_reason_and_token_fake() {
 
 /// Reported against another project: <https://github.com/sorintlab/stolon/pull/453>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn an_event_is_in_the_pods_namespace_and_about_it_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "event", "a", &["--kube-events"]);
@@ -298,7 +298,7 @@ fn an_event_is_in_the_pods_namespace_and_about_it_fake() {
 /// Reported against another project: <https://github.com/ome-projects/ome/pull/913>
 /// Reported against another project: <https://github.com/kubernetes-sigs/controller-runtime/issues/445>
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_lease_has_whole_seconds_and_the_locks_name_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let replicas: Vec<(Replica, &str, u64)> = [("500ms", 1), ("1500ms", 2)]
@@ -321,7 +321,7 @@ fn a_lease_has_whole_seconds_and_the_locks_name_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_foreign_lease_is_left_alone_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let foreign = json!({"kind": "Lease", "metadata": {"name": "web"}, "spec": {"holderIdentity": "controller",
@@ -338,7 +338,7 @@ fn a_foreign_lease_is_left_alone_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_lease_is_owned_by_the_workload_if_rbac_allows_it_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let owned = |kind: &str, name: &str| json!([{"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": format!("uid-of-{name}"), "controller": true}]);
@@ -371,7 +371,7 @@ fn a_lease_is_owned_by_the_workload_if_rbac_allows_it_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn equal_identities_are_warned_of_where_the_lease_shows_them_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let args = |uid: &'static str| {
@@ -395,7 +395,7 @@ fn equal_identities_are_warned_of_where_the_lease_shows_them_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn no_secret_is_published_or_logged_fake() {
     let kubernetes = FakeKubernetes::start();
     let nodes: Vec<_> = (0..1)
@@ -422,7 +422,7 @@ fn no_secret_is_published_or_logged_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn the_final_state_is_published_on_sigterm_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(1));
     let a = start(&kubernetes, &nodes, "end", "a", &ALL_PUBLISHERS);
@@ -441,7 +441,7 @@ fn the_final_state_is_published_on_sigterm_fake() {
 
 /// Two node lists without a common node produce two leaders. This is not prevented, and only the Lease reveals it.
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn two_leaders_under_one_lease_are_both_warned_fake() {
     let (kubernetes, nodes) = (FakeKubernetes::start(), Servers::start(2));
     let leaders: Vec<Replica> = ["a", "b"]

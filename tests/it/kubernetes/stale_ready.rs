@@ -73,7 +73,7 @@ fn is_published(replica: &Replica) -> bool {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_predecessor_is_made_unready_once_and_only_after_its_successor_is_ready_fake() {
     let pair = Pair::start();
     pair.fail_over();
@@ -95,7 +95,7 @@ fn a_predecessor_is_made_unready_once_and_only_after_its_successor_is_ready_fake
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_predecessor_that_its_kubelet_has_made_unready_gets_no_patch_fake() {
     let pair = Pair::start();
     pair.fail_over();
@@ -108,7 +108,7 @@ fn a_predecessor_that_its_kubelet_has_made_unready_gets_no_patch_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_denied_patch_is_logged_once_and_counts_as_no_error_fake() {
     let pair = Pair::start();
     pair.fail_over();
@@ -124,7 +124,7 @@ fn a_denied_patch_is_logged_once_and_counts_as_no_error_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn the_patch_follows_an_outage_of_the_api_server_fake() {
     let pair = Pair::start();
     pair.fail_over();

@@ -17,7 +17,7 @@ fn start(kubernetes: &FakeKubernetes, nodes: &Servers, pod: &str, flags: &[&str]
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_leader_finds_a_deletion_that_its_watch_has_missed_and_skips_an_unfit_standby_fake() {
     let kubernetes = FakeKubernetes::start();
     let nodes = Servers::start(1);
@@ -46,7 +46,7 @@ fn a_leader_finds_a_deletion_that_its_watch_has_missed_and_skips_an_unfit_standb
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn the_selector_alone_does_not_feed_app_detection_fake() {
     let kubernetes = FakeKubernetes::start();
     let nodes = Servers::start(1);
@@ -62,7 +62,7 @@ fn the_selector_alone_does_not_feed_app_detection_fake() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn without_the_api_server_only_a_leader_that_has_not_been_published_reports_it_fake() {
     let kubernetes = FakeKubernetes::start();
     let nodes = Servers::start(1);

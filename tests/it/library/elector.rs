@@ -38,7 +38,7 @@ fn clients(server: &Server) -> usize {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn elections_and_locks_of_a_process_share_their_connections() {
     const ELECTIONS: usize = 100;
     let nodes = Servers::start(3);
@@ -110,7 +110,7 @@ async fn work(work_log: WorkLog, who: &'static str, token: u64) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn two_electors_and_a_sidecar_never_work_at_one_time() {
     let nodes = Servers::start(3);
     let work_logs = [WorkLog::default(), WorkLog::default()];
@@ -155,7 +155,7 @@ fn two_electors_and_a_sidecar_never_work_at_one_time() {
 
 /// The recipes of docs/guides/rust.md.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_standby_names_the_leader_which_finishes_its_unit_of_work_before_it_hands_over() {
     let nodes = Servers::start(1);
     let start = |who| Elector::builder("units", nodes.urls()).identity(who).ttl(TTL * 2).start().unwrap();
@@ -186,7 +186,7 @@ fn a_standby_names_the_leader_which_finishes_its_unit_of_work_before_it_hands_ov
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn work_of_a_partitioned_elector_is_dropped_before_the_deadline_and_restarts_later() {
     let nodes = Servers::start(3);
     let proxies: Vec<Proxy> = nodes.iter().map(|node| Proxy::start(&node.address())).collect();
@@ -223,7 +223,7 @@ fn work_of_a_partitioned_elector_is_dropped_before_the_deadline_and_restarts_lat
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn work_that_panics_or_is_dropped_or_ends_gives_the_lock_to_another_at_once() {
     let nodes = Servers::start(3);
     let (first, second) = (start("ends", "first", &nodes.urls()), start("ends", "second", &nodes.urls()));
@@ -283,7 +283,7 @@ fn work_that_panics_or_is_dropped_or_ends_gives_the_lock_to_another_at_once() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_elector_whose_work_is_gone_leaves_the_lock_to_one_that_has_work() {
     let nodes = Servers::start(3);
     let idle = start("idle", "idle", &nodes.urls());
@@ -298,7 +298,7 @@ fn an_elector_whose_work_is_gone_leaves_the_lock_to_one_that_has_work() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_elector_whose_work_has_ended_yields_to_one_that_starts_later() {
     let nodes = Servers::start(3);
     let idle = start("later", "idle", &nodes.urls());
@@ -313,7 +313,7 @@ fn an_elector_whose_work_has_ended_yields_to_one_that_starts_later() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_elector_without_work_can_be_watched_and_releases_on_drop() {
     let nodes = Servers::start(3);
     let elector = start("dropped", "e", &nodes.urls());
@@ -338,7 +338,7 @@ fn an_elector_without_work_can_be_watched_and_releases_on_drop() {
 
 /// There are more elections than start concurrently, so a shutdown request reaches one that has not started yet.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn electors_that_are_shut_down_at_once_end() {
     let nodes = Servers::start(3);
     let electors: Vec<Elector> = (0..300).map(|number| start(&format!("brief-{number}"), "a", &nodes.urls())).collect();
@@ -350,7 +350,7 @@ fn electors_that_are_shut_down_at_once_end() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_elector_with_the_higher_priority_wins_a_free_lock() {
     const LOCKS: usize = 10;
     let nodes = Servers::start(1);
@@ -378,7 +378,7 @@ fn the_elector_with_the_higher_priority_wins_a_free_lock() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_elector_hands_over_to_a_named_one_whatever_its_priority() {
     let nodes = Servers::start(3);
     let start = |who: &str, priority: Priority| {
@@ -449,7 +449,7 @@ impl std::io::Write for Log {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_lost_node_is_logged_once_and_not_for_each_lock() {
     const ELECTIONS: usize = 30;
     tracing_subscriber::fmt().with_ansi(false).with_writer(|| Log).init();
@@ -470,7 +470,7 @@ fn a_lost_node_is_logged_once_and_not_for_each_lock() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_election_metrics_repeat_no_family_of_a_programs_own_registry() {
     let nodes = Servers::start(1);
     let elector = start("joined", "a", &nodes.urls());

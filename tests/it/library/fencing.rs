@@ -67,7 +67,7 @@ fn late_write_is_rejected(name: &str, writer: impl Fn(&str) -> Command, state: i
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn a_late_write_to_postgres_is_rejected() {
     let (nodes, database) = (Servers::start(3), Postgres::start());
     let writer = |who: &str| {
@@ -84,7 +84,7 @@ fn a_late_write_to_postgres_is_rejected() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_late_write_to_redis_is_rejected() {
     let (nodes, data) = (Servers::start(3), Server::start(Flavour::Redis70, ServerOptions::new()));
     let writer = |who: &str| {
@@ -100,7 +100,7 @@ fn a_late_write_to_redis_is_rejected() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_late_write_over_http_is_rejected() {
     let (nodes, port) = (Servers::start(3), Port::claim());
     let mut serve = example("fencing_http");
@@ -127,7 +127,7 @@ fn a_late_write_over_http_is_rejected() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_example_of_an_elector_hands_over() {
     let nodes = Servers::start(3);
     let start = |who: &str| {

@@ -20,7 +20,7 @@ fn program(name: &str, heading: &str, nodes: &Servers) -> Command {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn one_of_two_copies_reports_and_the_other_after_its_death() {
     let nodes = Servers::start(3);
     let start = |who| Process::start(who, program("election", "Elect a leader", &nodes));
@@ -34,7 +34,7 @@ fn one_of_two_copies_reports_and_the_other_after_its_death() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_report_is_written_under_the_lock_which_is_free_afterwards() {
     let nodes = Servers::start(1);
     let output = run("lock", program("lock", "Take a lock", &nodes), LONG);
@@ -49,13 +49,13 @@ fn the_front_page_has_the_guides_program() {
     let page: String = include_str!("../../../src/lib.rs")
         .lines()
         .filter_map(|line| line.strip_prefix("//!"))
-        .map(|line| format!("{}\n", line.strip_prefix(' ').unwrap_or(line)))
+        .map(|line| format!("{}\n", line.trim_prefix(' ')))
         .collect();
     assert!(page.contains(documented::example("docs/guides/rust.md", "Elect a leader").trim()), "{page}");
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_first_program_reports_a_wrong_password() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new().password("right"));
     let mut command = example("election");

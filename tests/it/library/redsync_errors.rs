@@ -42,7 +42,7 @@ fn ours(redsync: &Redsync) -> Mutex {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn lock_reports_each_combination_of_node_states() {
     let (servers, redsync) = three_nodes();
     for (states, expected) in [
@@ -67,7 +67,7 @@ fn lock_reports_each_combination_of_node_states() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn unlock_reports_each_combination_of_node_states() {
     let (servers, redsync) = three_nodes();
     for (states, expected) in [
@@ -97,7 +97,7 @@ fn unlock_reports_each_combination_of_node_states() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn valid_and_extend_report_each_combination_of_node_states() {
     let (servers, redsync) = three_nodes();
     for (states, expected) in [
@@ -123,7 +123,7 @@ fn valid_and_extend_report_each_combination_of_node_states() {
 
 /// The quorum answers after the validity of its grants has expired.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_quorum_that_answers_too_late_does_not_count() {
     let servers = Servers::start(3);
     let proxies: Vec<Proxy> = servers.iter().map(|server| Proxy::start(&server.address())).collect();
@@ -149,7 +149,7 @@ fn a_quorum_that_answers_too_late_does_not_count() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn node_errors_are_reported_with_their_kind() {
     let (mut servers, redsync) = three_nodes();
     servers[0].kill();

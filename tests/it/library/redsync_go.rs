@@ -53,7 +53,7 @@ fn assert_quorum_and_ttl(held: i64, pttl_ms: i64, left_ms: i64) {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn two_of_go_and_two_of_ours_exclude_each_other_over_1000_rounds() {
     let (servers, counter) = (Servers::start(3), Server::start(Flavour::Redis70, ServerOptions::new()));
     let began = boot_ms();
@@ -97,7 +97,7 @@ fn two_of_go_and_two_of_ours_exclude_each_other_over_1000_rounds() {
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn a_lock_of_go_is_seen_as_taken_and_can_be_extended_with_its_value() {
     let servers = Servers::start(3);
     let redsync = Redsync::new(servers.urls()).unwrap();

@@ -15,7 +15,7 @@ fn wait_until_free(servers: &Servers, key: &str, what: &str) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_key_is_the_name_the_value_16_random_bytes_and_the_expiry_8_s() {
     let (servers, redsync) = three_nodes();
     for (name, options, expiry) in [
@@ -60,7 +60,7 @@ fn the_key_is_the_name_the_value_16_random_bytes_and_the_expiry_8_s() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn unlock_without_a_lock_fails_without_a_request() {
     let (servers, redsync) = three_nodes();
     let monitor = servers[0].monitor();
@@ -76,7 +76,7 @@ fn unlock_without_a_lock_fails_without_a_request() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn after_a_panic_a_mutex_keeps_its_key_and_a_holder_deletes_it() {
     let (servers, redsync) = three_nodes();
     let options = Options::new().expiry(ms(60_000));
@@ -95,7 +95,7 @@ fn after_a_panic_a_mutex_keeps_its_key_and_a_holder_deletes_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_example_of_a_basic_lock_runs() {
     let servers = Servers::start(3);
     let mut command = example("basic_lock");
@@ -107,7 +107,7 @@ fn the_example_of_a_basic_lock_runs() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_plain_mutex_does_not_outlive_its_expiry_and_its_unlock_fails() {
     let (_servers, redsync) = three_nodes();
     let options = Options::new().tries(1000).timeout_factor(1.0);
@@ -119,7 +119,7 @@ fn a_plain_mutex_does_not_outlive_its_expiry_and_its_unlock_fails() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn with_a_holder_the_second_starts_only_after_the_first_ended() {
     let servers = Servers::start(3);
     let mut command = example("held_task");
@@ -139,7 +139,7 @@ fn with_a_holder_the_second_starts_only_after_the_first_ended() {
 
 /// At whatever point the future is dropped, its keys are deleted in the background, even on a slow node.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_dropped_lock_leaves_no_key_behind() {
     let servers = Servers::start(3);
     let proxies: Vec<Proxy> = servers.iter().map(|server| Proxy::start(&server.address())).collect();
@@ -199,7 +199,7 @@ async fn short_delay() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_cancelled_lock_returns_after_its_cleanup() {
     let (servers, redsync) = three_nodes();
     servers[1..].iter().for_each(|server| server.stop());
@@ -221,7 +221,7 @@ fn a_cancelled_lock_returns_after_its_cleanup() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_late_acquire_and_its_release_are_executed_in_order() {
     let servers = Servers::start(3);
     let proxies: Vec<Proxy> = servers.iter().map(|server| Proxy::start(&server.address())).collect();
@@ -245,7 +245,7 @@ fn a_late_acquire_and_its_release_are_executed_in_order() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_holder_reports_a_loss_and_its_reason() {
     let (servers, redsync) = three_nodes();
     let options = Options::new().expiry(ms(1500));
@@ -278,7 +278,7 @@ fn a_holder_reports_a_loss_and_its_reason() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn work_under_a_lock_ends_with_it_and_releases_it() {
     let (servers, redsync) = three_nodes();
     let options = Options::new().expiry(ms(1500));
@@ -302,7 +302,7 @@ fn work_under_a_lock_ends_with_it_and_releases_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_guard_unlocks_on_every_way_out() {
     let (servers, redsync) = three_nodes();
     let mut mutex = redsync.mutex("job").with(Options::new().expiry(ms(60_000)));
@@ -318,7 +318,7 @@ fn a_guard_unlocks_on_every_way_out() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_guard_outlasts_the_expiry_and_a_plain_lock_does_not() {
     let (servers, redsync) = three_nodes();
     let options = Options::new().expiry(ms(1500)).set_nx_on_extend(true);
@@ -340,7 +340,7 @@ fn a_guard_outlasts_the_expiry_and_a_plain_lock_does_not() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_guard_reports_the_loss_of_its_lock() {
     let (servers, redsync) = three_nodes();
     let mut mutex = redsync.mutex("job").with(Options::new().expiry(ms(60_000)));
@@ -355,7 +355,7 @@ fn a_guard_reports_the_loss_of_its_lock() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_mutex_has_no_validity_after_an_unlock_that_timed_out_or_was_cancelled() {
     let (servers, redsync) = three_nodes();
 
@@ -380,7 +380,7 @@ fn a_mutex_has_no_validity_after_an_unlock_that_timed_out_or_was_cancelled() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_guard_repeats_a_failed_release_but_not_a_successful_one() {
     let servers = Servers::start(1);
     let redsync = connected(&servers);
@@ -404,7 +404,7 @@ fn a_guard_repeats_a_failed_release_but_not_a_successful_one() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_holder_survives_the_loss_of_a_node_and_uses_it_again_later() {
     let (mut servers, redsync) = three_nodes();
     let holder = wait(redsync.lock("job", Options::new().expiry(ms(900)))).unwrap();
@@ -425,7 +425,7 @@ fn a_holder_survives_the_loss_of_a_node_and_uses_it_again_later() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn when_the_last_lock_is_gone_its_keys_are_cleaned_up_and_its_connections_close() {
     let servers = Servers::start(3);
     let redsync = connected(&servers);
@@ -449,7 +449,7 @@ fn when_the_last_lock_is_gone_its_keys_are_cleaned_up_and_its_connections_close(
 
 /// This compiles only if the types can be held by tasks of any executor.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn locks_and_their_futures_are_send() {
     fn is_send<T: Send>(_: &T) {}
     fn is_send_and_sync<T: Send + Sync + 'static>(_: &T) {}
@@ -470,7 +470,7 @@ fn locks_and_their_futures_are_send() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn empty_invalid_and_duplicate_nodes_form_no_quorum() {
     assert!(matches!(Redsync::new(Vec::<String>::new()), Err(SetupError::NoNodes)));
     assert!(matches!(Redsync::new(["redis://a", "x"]), Err(SetupError::Url { number: 2, .. })));

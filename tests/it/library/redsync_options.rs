@@ -17,7 +17,7 @@ fn gaps_ms(times: &[u64]) -> Vec<u64> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn expiry_sets_the_ttl_of_the_key_on_lock_and_extend() {
     let (servers, redsync) = three_nodes();
     let mut mutex = redsync.mutex("job").with(Options::new().expiry(ms(60_000)));
@@ -35,7 +35,7 @@ fn expiry_sets_the_ttl_of_the_key_on_lock_and_extend() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn tries_limits_the_attempts_and_zero_makes_none() {
     let (servers, redsync) = three_nodes();
     for server in servers.iter() {
@@ -57,7 +57,7 @@ fn tries_limits_the_attempts_and_zero_makes_none() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn retries_follow_the_fixed_delay_or_the_delay_function() {
     let (servers, redsync) = three_nodes();
     servers[0].cli(&["SET", "job", "theirs"]);
@@ -81,7 +81,7 @@ fn retries_follow_the_fixed_delay_or_the_delay_function() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn drift_factor_shortens_the_validity() {
     let (servers, redsync) = three_nodes();
     for (factor, validity) in [(0.0, 8000), (0.01, 7920), (0.5, 4000)] {
@@ -100,7 +100,7 @@ fn drift_factor_shortens_the_validity() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn timeout_factor_bounds_a_try_and_no_grant_waits_for_the_slowest() {
     let (servers, redsync) = three_nodes();
     servers[2].stop();
@@ -137,7 +137,7 @@ fn timeout_factor_bounds_a_try_and_no_grant_waits_for_the_slowest() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn value_extends_and_unlocks_a_lock_of_somebody_else_and_a_lock_replaces_it() {
     let (servers, redsync) = three_nodes();
     let mut owner = redsync.mutex("job");
@@ -159,7 +159,7 @@ fn value_extends_and_unlocks_a_lock_of_somebody_else_and_a_lock_replaces_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_value_function_is_called_once_per_lock_and_its_error_sends_no_request() {
     let (servers, redsync) = three_nodes();
     let calls = Arc::new(AtomicU32::new(0));
@@ -186,7 +186,7 @@ fn the_value_function_is_called_once_per_lock_and_its_error_sends_no_request() {
 /// Three databases of one server act as the nodes, so that one clock orders the requests. They count as one vote, so
 /// every lock fails.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn shuffle_randomises_the_order_of_requests() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let redsync = Redsync::new([0, 1, 2].map(|db| format!("{}/{db}", server.url()))).unwrap();
@@ -211,7 +211,7 @@ fn shuffle_randomises_the_order_of_requests() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn set_nx_on_extend_puts_the_key_back_where_it_is_missing() {
     let (servers, redsync) = three_nodes();
     for (creates, expected) in [(false, "expired 01"), (true, "ok")] {

@@ -217,7 +217,7 @@ fn late_lines(reader: Reader, level: &'static str, program: &Path, mut faults: V
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_unread_log_never_lets_two_jobs_overlap() {
     std::thread::scope(|scope| {
         for reader in Reader::ALL {
@@ -232,7 +232,7 @@ fn an_unread_log_never_lets_two_jobs_overlap() {
 }
 
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn the_faults_detect_a_wrapper_that_kills_too_late() {
     let late = late_lines(Reader::Nobody, "info", &mutant_binary("LateKill"), Fault::LOSSES.repeat(10));
     assert!(!late.is_empty(), "the faults did not detect the mutant");
@@ -240,7 +240,7 @@ fn the_faults_detect_a_wrapper_that_kills_too_late() {
 
 /// A sidecar's log is full from the start. It is elected, stops on request, and later logs the number of dropped lines.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn dropped_lines_are_counted_and_reported_once_the_log_is_read() {
     let nodes = Servers::start(1);
     let stderr = Stderr::new(Reader::Nobody);
@@ -279,7 +279,7 @@ fn dropped_lines_are_counted_and_reported_once_the_log_is_read() {
 
 /// The watchdog runs in the background of a terminal that stops background processes when they write.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_terminal_that_stops_background_output_keeps_no_job_alive() {
     let (nodes, witness, terminal) = (Servers::start(1), Witness::new(), Terminal::new());
     let [program, file] = witness.words();
@@ -298,7 +298,7 @@ fn a_terminal_that_stops_background_output_keeps_no_job_alive() {
 }
 
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn a_panic_ends_job_and_process_although_the_log_is_not_read() {
     let (nodes, witness, stderr) = (Servers::start(1), Witness::new(), Stderr::new(Reader::Nobody));
     let [program, file] = witness.words();

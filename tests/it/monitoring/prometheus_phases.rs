@@ -126,7 +126,7 @@ fn assert_success(output: &Output, what: &str) {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn two_leaders_are_reported_within_a_minute_at_every_phase() {
     let mut rng = Rng::seeded("two_leaders");
     let mut count = 0;
@@ -191,7 +191,7 @@ fn busy_hour(index: u64, interval: u64, length: u64, rng: &mut Rng) -> Simulated
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn no_alert_fires_in_an_hour_of_handovers_crashes_and_drains() {
     let mut rng = Rng::seeded("busy_hour");
     let length = 3600;

@@ -306,7 +306,7 @@ pub(crate) fn alerts() -> BTreeSet<String> {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn the_promtool_tests_of_the_chart_pass_and_each_alert_has_two() {
     let mut command = promtool();
     command.args(["check", "rules", "--lint-fatal", "charts/redleader-monitoring/files/rules.yaml"]);
@@ -329,7 +329,7 @@ fn the_promtool_tests_of_the_chart_pass_and_each_alert_has_two() {
 ///
 /// Reported against another project: <https://github.com/cloudfoundry/prometheus-boshrelease/issues/63>
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn no_alert_of_prometheus_fires_in_a_healthy_cluster() {
     for (what, scenario, fires) in healthy_scenarios() {
         let output = scenario.check(RULES, fires);
@@ -339,7 +339,7 @@ fn no_alert_of_prometheus_fires_in_a_healthy_cluster() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn each_alert_of_prometheus_fires_on_its_fault() {
     // The chart's promtool tests cover the faults of the other alerts.
     for (alert, pods) in [
@@ -353,7 +353,7 @@ fn each_alert_of_prometheus_fires_on_its_fault() {
 
 /// No scrape sees the leaderships or their counters. The timing decides which containers it sees at all.
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn an_alert_of_prometheus_fires_in_a_crash_loop_whatever_the_scrapes_see() {
     let lifetimes = [0, STEP, 2 * STEP, SCRAPE];
     let loops = lifetimes.into_iter().flat_map(|lifetime| [0, STEP, 2 * STEP].map(|phase| (lifetime, MINUTE + phase)));
@@ -373,7 +373,7 @@ fn an_alert_of_prometheus_fires_in_a_crash_loop_whatever_the_scrapes_see() {
 
 /// Each entry is a broken rule and the scenario that has to detect it.
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn the_prometheus_scenarios_detect_broken_rules() {
     let broken = [
         (RULES.replace(" > time() - 90", ""), "a dead leader without a staleness marker"),

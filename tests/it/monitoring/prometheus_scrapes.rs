@@ -54,7 +54,7 @@ fn bucket_of_p99(metrics: &[BTreeMap<String, f64>], node: &str) -> (f64, f64) {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn promtool_accepts_the_metrics() {
     let servers = Servers::start(3);
     let replica = ReplicaOptions::new("job", "a", &servers.urls()).args(["--ttl", "1s"]).start();
@@ -68,7 +68,7 @@ fn promtool_accepts_the_metrics() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn queries_agree_with_the_logs_after_a_handover_and_a_crash() {
     let servers = Servers::start(3);
     let start = |identity: &str| {
@@ -136,7 +136,7 @@ fn queries_agree_with_the_logs_after_a_handover_and_a_crash() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn an_alert_fires_if_a_wrapper_keeps_exiting_with_its_app() {
     let servers = Servers::start(1);
     let port = Arc::new(Port::claim());

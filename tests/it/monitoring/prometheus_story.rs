@@ -282,7 +282,7 @@ fn check_released_replica(board: &Json, prometheus: &Prometheus) {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn every_dashboard_query_returns_the_documented_data_from_prometheus() {
     let released = ReleasedFiles::read();
     let mut snapshots = run_outage(released.as_ref());

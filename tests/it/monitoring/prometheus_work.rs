@@ -219,7 +219,7 @@ fn start_prometheus(ports: &[Arc<Port>]) -> Prometheus {
 }
 
 #[test]
-#[ignore = "needs Prometheus and Python's libraries"]
+#[ignore = "needs prometheus, python-libraries"]
 fn the_alert_fires_for_stalled_work_and_is_silent_otherwise() {
     let cases: [(&str, Case); 7] = [
         ("hang", a_task_hangs),

@@ -21,7 +21,7 @@ fn warnings(replica: &Replica) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_release_that_reaches_nobody_is_reported() {
     let servers = Servers::start(3);
     let paths = proxies(&servers);
@@ -48,7 +48,7 @@ fn a_release_that_reaches_nobody_is_reported() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn failing_extends_are_logged_once_per_leadership() {
     let servers = Servers::start(3);
     let paths = proxies(&servers);
@@ -69,7 +69,7 @@ fn failing_extends_are_logged_once_per_leadership() {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn frozen_clocks_are_logged_once_and_the_healthy_node_is_not_blamed() {
     let clocks: Vec<ShiftedClock> = (0..3).map(|_| ShiftedClock::new(0, 0)).collect();
     let start_server = |clock| Server::start(Flavour::Redis70, ServerOptions::new().clock(clock));
@@ -92,7 +92,7 @@ fn frozen_clocks_are_logged_once_and_the_healthy_node_is_not_blamed() {
 
 /// A hung node runs the last extend when it resumes, which restores the old leader's key.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_gap_before_an_election_is_the_whole_time_without_a_leader() {
     let servers = Servers::start(1);
     let [alone, first] = ["alone", "pair"].map(|lock| start(lock, "a", &servers.urls(), "2s"));
@@ -133,7 +133,7 @@ fn the_gap_before_an_election_is_the_whole_time_without_a_leader() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_node_that_may_evict_the_lock_is_logged_once_and_a_change_is_noticed() {
     let servers = Servers::start(3);
     for (name, value) in [("maxmemory", "100mb"), ("maxmemory-policy", "allkeys-lru")] {
@@ -160,7 +160,7 @@ fn a_node_that_may_evict_the_lock_is_logged_once_and_a_change_is_noticed() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_that_wins_stops_reporting_the_list_of_its_predecessor() {
     let servers = Servers::start(2);
     let old = start("lists", "old", &servers.urls()[..1], "1s");

@@ -66,7 +66,7 @@ impl Fixture {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_that_is_promoted_at_a_nodes_address_waits_a_quarantine() {
     with_timers(|timers| {
         let fixture = Fixture::start(timers);
@@ -89,7 +89,7 @@ fn a_replica_that_is_promoted_at_a_nodes_address_waits_a_quarantine() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_older_process_back_at_a_nodes_address_has_no_vote_where_the_change_was_seen() {
     with_timers(|timers| {
         let fixture = Fixture::start(timers);
@@ -103,7 +103,7 @@ fn an_older_process_back_at_a_nodes_address_has_no_vote_where_the_change_was_see
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_name_that_comes_to_mean_another_node_gives_no_second_vote() {
     with_timers(|timers| {
         let fixture = Fixture::start(timers);

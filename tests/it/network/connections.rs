@@ -40,7 +40,7 @@ fn start(servers: &Servers) -> Vec<Replica> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_thousand_reconnects_leave_two_connections_for_each_replica_and_node() {
     let reconnects = scale().pick(300, 10_000);
     let servers = Servers::start(3);
@@ -82,7 +82,7 @@ fn a_thousand_reconnects_leave_two_connections_for_each_replica_and_node() {
 
 /// Reported against another project: <https://github.com/webrecorder/browsertrix/pull/1219>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_node_without_connections_left_is_a_failed_vote_with_its_reason() {
     let servers = Servers::start(3);
     let mut harness: Vec<Client> =

@@ -15,7 +15,7 @@ fn client_id(line: &str) -> Option<u64> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_subscription_that_a_firewall_dropped_is_replaced_within_a_minute() {
     let servers = Servers::start(1);
     let proxy = Proxy::start(&servers[0].address());
@@ -31,7 +31,7 @@ fn a_subscription_that_a_firewall_dropped_is_replaced_within_a_minute() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_server_that_closes_idle_connections_causes_no_error() {
     let closes = ServerOptions::new().args(["--timeout", "1"]);
     let servers: Vec<Server> = (0..3).map(|_| Server::start(Flavour::Redis70, closes.clone())).collect();
@@ -52,7 +52,7 @@ fn a_server_that_closes_idle_connections_causes_no_error() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_release_whose_connection_dies_is_sent_on_another() {
     let servers = Servers::start(1);
     let proxy = Proxy::start(&servers[0].address());

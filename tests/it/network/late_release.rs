@@ -83,13 +83,13 @@ fn assert_no_miss_with_and_without_a_silent_node(name: &str, program: &Path) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_handover_reaches_its_target() {
     assert_no_miss_with_and_without_a_silent_node("this release", &binary());
 }
 
 #[test]
-#[ignore = "needs the last release"]
+#[ignore = "needs release"]
 fn a_handover_from_the_last_release_reaches_its_target() {
     let last = Released::newest();
     assert_no_miss_with_and_without_a_silent_node(

@@ -53,7 +53,7 @@ fn assert_vote_returns(misrouted: usize, is_from_start: bool) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_vote_of_a_misrouted_address_returns_by_itself() {
     std::thread::scope(|scope| {
         for misrouted in [0, 1] {
@@ -65,7 +65,7 @@ fn the_vote_of_a_misrouted_address_returns_by_itself() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_list_that_names_one_server_twice_keeps_its_leader_even_if_new_connections_fail() {
     let servers = Servers::start(2);
     let proxies = [0, 0, 1].map(|server| Proxy::start(&servers[server].address()));

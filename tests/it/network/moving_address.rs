@@ -24,13 +24,13 @@ enum Mover {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_forwarder_that_is_pointed_at_another_server_gives_one_leader() {
     move_at_random_phases(Mover::Forwarder);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_sentinel_failover_behind_one_address_gives_one_leader() {
     move_at_random_phases(Mover::Sentinel);
 }

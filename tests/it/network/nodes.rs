@@ -48,7 +48,7 @@ fn fake(script: impl Fn(&Call) -> Option<Answer> + Send + Sync + 'static) -> Fak
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn the_up_event_carries_the_fields_of_info() {
     for flavour in Flavour::ALL {
         let server = Server::start(flavour, ServerOptions::new());
@@ -72,7 +72,7 @@ fn the_up_event_carries_the_fields_of_info() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn database_numbers_unix_sockets_and_ipv6_addresses_work() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new().ipv6());
     let socket = server.socket();
@@ -93,7 +93,7 @@ fn database_numbers_unix_sockets_and_ipv6_addresses_work() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn every_password_authenticates_encoded_and_from_a_file_and_raw() {
     let long = "x".repeat(200);
     for password in
@@ -118,7 +118,7 @@ fn every_password_authenticates_encoded_and_from_a_file_and_raw() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_needless_password_and_a_missing_password_file_are_auth_errors() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     assert_down(with_password(&server.url(), None, Password::Value(Secret::new("p"))), Kind::Auth);
@@ -127,7 +127,7 @@ fn a_needless_password_and_a_missing_password_file_are_auth_errors() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_rotated_password_is_read_at_the_next_connect() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new().password("old"));
     let directory = TempDir::new();
@@ -187,7 +187,7 @@ fn unknown_names_and_closed_addresses_are_dns_and_connect_errors() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_server_that_cannot_vote_is_reported_on_connect() {
     let replica = Server::start(Flavour::Redis70, ServerOptions::new().args(["--replicaof", "127.0.0.1", "1"]));
     assert_down(settings(&replica.url()), Kind::Readonly);
@@ -212,7 +212,7 @@ fn a_server_that_cannot_vote_is_reported_on_connect() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_missing_acl_permission_is_reported_on_connect() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     for missing in ["-eval", "-info", "~other"] {
@@ -227,7 +227,7 @@ fn a_missing_acl_permission_is_reported_on_connect() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_full_server_is_not_reported_as_a_wrong_password() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new().password("p"));
     let mut held = server.client().unwrap();
@@ -238,7 +238,7 @@ fn a_full_server_is_not_reported_as_a_wrong_password() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_server_has_no_vote_until_it_has_loaded() {
     let mut server = Server::start(Flavour::Redis70, ServerOptions::new());
     server.cli(&["DEBUG", "POPULATE", "2000"]);
@@ -258,7 +258,7 @@ fn a_server_has_no_vote_until_it_has_loaded() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn only_commands_that_proxies_support_are_sent() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let proxy = Proxy::start(&server.address());
@@ -274,7 +274,7 @@ fn only_commands_that_proxies_support_are_sent() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_subscription_is_restored_after_a_disconnect_and_not_retried_if_denied() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let is_subscribed = || server.cli(&["PUBSUB", "NUMSUB", "redleader:job"]).list()[1].int() == Some(1);
@@ -411,7 +411,7 @@ fn assert_elected_on(server: &Server) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_server_with_thousands_of_error_stats_votes() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let mut client = server.client().unwrap();
@@ -424,14 +424,14 @@ fn a_server_with_thousands_of_error_stats_votes() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn a_server_with_verbatim_script_replication_votes() {
     let options = ServerOptions::new().args(["--lua-replicate-commands", "no"]);
     assert_elected_on(&Server::start(Flavour::Redis62, options));
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_only_shard_of_a_cluster_votes_without_permission_for_cluster_info() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new().args(["--cluster-enabled", "yes"]));
     assert_eq!(server.cli(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]).text(), "OK");

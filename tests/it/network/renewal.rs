@@ -53,7 +53,7 @@ fn the_leader_stays_while_dns_fails_and_follows_a_slow_answer_as_root() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_rotated_password_keeps_the_leader_and_an_outdated_one_deposes_it() {
     with_timers_from(2000, |timers| {
         let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -84,7 +84,7 @@ fn a_rotated_password_keeps_the_leader_and_an_outdated_one_deposes_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn two_redis_nodes_keep_their_connections() {
     with_timers_from(2000, |timers| {
         let servers = Servers::start(2);
@@ -101,7 +101,7 @@ fn two_redis_nodes_keep_their_connections() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_elector_on_a_single_node_renews_its_connection_and_has_the_longer_quarantine() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let path = Proxy::start(&server.address());
@@ -115,7 +115,7 @@ fn an_elector_on_a_single_node_renews_its_connection_and_has_the_longer_quaranti
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn at_rest_only_the_leader_reconnects_and_nothing_is_logged() {
     const EXTEND_INTERVAL: Duration = Duration::from_secs(2);
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
@@ -146,7 +146,7 @@ fn at_rest_only_the_leader_reconnects_and_nothing_is_logged() {
 }
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn a_single_node_is_shared_with_the_last_release() {
     let (last, _) = last_release();
     let binaries = [last, binary()];
@@ -177,7 +177,7 @@ fn a_single_node_is_shared_with_the_last_release() {
             replicas.push(standby);
         }
 
-        // The versions may disagree about the length of the quarantine.
+        // Both versions wait for the quarantine of a restarted node.
         let standby = start(5);
         meter.watch(&standby.address());
         standby.wait_for_holder(&replicas[4], SOON);

@@ -11,7 +11,7 @@ const TTL: Duration = Duration::from_secs(2);
 
 /// Reported against another project: <https://github.com/sidekiq/sidekiq/issues/4950>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn resets_in_every_phase_stop_no_extends() {
     with_timers_from(2000, |timers| {
         let mut rng = Rng::seeded("resets_in_every_phase_stop_no_extends");
@@ -67,7 +67,7 @@ fn resets_in_every_phase_stop_no_extends() {
 /// Resets before and after AUTH, after SELECT, in each query of the handshake, and in the request and the reply of an
 /// extend.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_connection_is_replaced_after_a_reset_at_each_step_of_handshake_and_extend() {
     let nodes = Servers::start(3);
     for node in nodes.iter() {

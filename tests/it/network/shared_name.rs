@@ -175,13 +175,13 @@ fn assert_commands_are_right(group: &Group, leader: &Replica, tries: usize) {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_leader_returns_after_each_failover_with_a_fixed_order() {
     leader_returns_after_each_failover(false);
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn a_leader_returns_after_each_failover_with_a_shuffled_order() {
     leader_returns_after_each_failover(true);
 }
@@ -192,7 +192,7 @@ fn error_of(group: &Group) -> Json {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn only_a_redis_replica_or_a_failed_connection_is_skipped() {
     let group = Group::start(&[]);
     let connections_of_last = || {
@@ -227,7 +227,7 @@ fn only_a_redis_replica_or_a_failed_connection_is_skipped() {
 }
 
 #[test]
-#[ignore = "needs a mount namespace"]
+#[ignore = "needs namespaces"]
 fn only_a_name_with_several_addresses_costs_another_command() {
     let group = Group::start(&[]);
     let sends_info = |hosts: &str| {

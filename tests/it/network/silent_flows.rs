@@ -107,7 +107,7 @@ impl PowerCut {
 
 /// Reported against another project: <https://github.com/redis/lettuce/issues/2082>
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs firewall, root"]
 fn a_node_is_reconnected_after_a_power_cut_as_root_with_iptables() {
     let mut power_cut = PowerCut::start();
     power_cut.cut(&[2]);
@@ -155,7 +155,7 @@ fn a_connect_may_take_longer_than_the_node_timeout() {
 
 /// Reported against another project: <https://github.com/redis-rs/redis-rs/issues/404>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_standby_with_silent_subscriptions_takes_over_at_its_next_lock_check() {
     const TTL: u64 = 2000;
     let servers = Servers::start(3);
@@ -189,7 +189,7 @@ fn a_standby_with_silent_subscriptions_takes_over_at_its_next_lock_check() {
 
 /// Reported against another project: <https://github.com/redis/hiredis/issues/593>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_second_connection_times_out_exactly_as_the_first() {
     const NODE_TIMEOUT: Duration = Duration::from_millis(300);
     const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -67,7 +67,7 @@ fn assert_in_time(what: &str, took: u64, at_most: Duration) {
 
 /// Reported against another project: <https://github.com/istio/istio/issues/19567>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn replicas_that_start_long_before_their_nodes_elect_a_leader_soon_after_them() {
     let mut servers = Servers::start(3);
     servers.iter_mut().for_each(Server::kill);
@@ -84,7 +84,7 @@ fn replicas_that_start_long_before_their_nodes_elect_a_leader_soon_after_them() 
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn replicas_wait_for_nodes_that_fail_a_second_after_startup() {
     let mut servers = Servers::start(3);
     let mut replicas = replicas(&servers);

@@ -9,7 +9,7 @@ fn options(nodes: &Servers, identity: &str) -> ReplicaOptions {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_drained_leader_releases_the_lock_and_exits_after_the_handover_delay() {
     let nodes = Servers::start(1);
     for stop in Stop::DELAYED {
@@ -18,7 +18,7 @@ fn a_drained_leader_releases_the_lock_and_exits_after_the_handover_delay() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn every_other_replica_exits_without_that_delay() {
     let nodes = Servers::start(1);
     for stop in Stop::PROMPT {
@@ -27,7 +27,7 @@ fn every_other_replica_exits_without_that_delay() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_drain_that_the_proxy_begins_at_sigterm_causes_no_delay_and_an_earlier_one_does() {
     let nodes = Servers::start(1);
     let ports = ["a", "b"].map(|_| [Port::claim(), Port::claim()]);
@@ -43,7 +43,7 @@ fn the_drain_that_the_proxy_begins_at_sigterm_causes_no_delay_and_an_earlier_one
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_logged_time_to_stop_includes_the_delay() {
     let nodes = Servers::start(1);
     for child in [&[][..], &["sleep", "600"]] {
@@ -57,7 +57,7 @@ fn the_logged_time_to_stop_includes_the_delay() {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root, strace"]
 fn a_shutdown_that_times_out_ends_without_the_delay_with_strace_as_root() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "a").args(["--handover-delay=1s", "--stop-timeout=1s"]).start();

@@ -41,7 +41,7 @@ impl Contender {
 
 /// Reported against another project: <https://github.com/sibson/redbeat/issues/208>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_failed_acquire_is_never_a_success() {
     let nodes = Servers::start(3);
     let witness = Witness::new();

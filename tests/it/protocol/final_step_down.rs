@@ -89,7 +89,7 @@ fn let_time_pass_until(reason: &str, time_ms: u64) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_late_reply_does_not_leave_a_leader_with_a_closed_gate() {
     let nodes = Nodes::start();
     // Any HTTP server will do as the app.
@@ -103,7 +103,7 @@ fn a_late_reply_does_not_leave_a_leader_with_a_closed_gate() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_late_reply_does_not_leave_a_leader_that_has_run_its_step_down_hook() {
     let nodes = Nodes::start();
     let directory = TempDir::new();

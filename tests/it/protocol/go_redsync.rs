@@ -11,31 +11,31 @@ use test_support::{
 };
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn redleader_excludes_go_redsync_while_it_extends_on_3_nodes() {
     with_timers(|timers| redleader_excludes_go_redsync(timers, 3));
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn redleader_excludes_go_redsync_while_it_extends_on_5_nodes() {
     with_timers(|timers| redleader_excludes_go_redsync(timers, 5));
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn go_redsync_excludes_redleader_while_it_extends_on_3_nodes() {
     with_timers(|timers| go_redsync_excludes_redleader(timers, 3));
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn go_redsync_excludes_redleader_while_it_extends_on_5_nodes() {
     with_timers(|timers| go_redsync_excludes_redleader(timers, 5));
 }
 
 #[test]
-#[ignore = "needs Go"]
+#[ignore = "needs go"]
 fn the_key_of_a_killed_one_is_taken_by_the_other_after_its_ttl() {
     with_timers(|timers| {
         for nodes in [3, 5] {
@@ -192,7 +192,7 @@ fn value(event: &Json) -> String {
 
 /// The Redis node is new to the lock, so it reports the rest of its quarantine as the time left of a shorter key.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn only_a_foreign_key_that_outlasts_the_quarantine_makes_it_grow() {
     let servers = Servers::start(1);
     for (expiry_ms, grows) in [("3000", false), ("30000", true)] {

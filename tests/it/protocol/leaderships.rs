@@ -13,7 +13,7 @@ use test_support::{
 ///
 /// Reported against another project: <https://github.com/kubernetes/kubernetes/issues/44887>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_loss_is_reported_before_the_next_acquire() {
     let servers = Servers::start(3);
     let proxies: Vec<Proxy> = servers.iter().map(|server| Proxy::start(&server.address())).collect();
@@ -63,7 +63,7 @@ fn a_loss_is_reported_before_the_next_acquire() {
 ///
 /// Reported against another project: <https://github.com/kubernetes-client/csharp/issues/1599>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_new_replica_leads_as_soon_as_the_lock_has_expired() {
     let servers = Servers::start(3);
     let start = |who: &str| ReplicaOptions::new("job", who, &servers.urls()).args(["--ttl", "2s"]).start();
@@ -115,7 +115,7 @@ fn is_loading(server: &Server) -> bool {
 
 /// Reported against another project: <https://github.com/redis/redis/issues/4624>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn loading_nodes_have_no_vote_and_do_not_restore_expired_keys() {
     const TTL: u64 = 2000;
     let mut servers = [slow_to_load(), slow_to_load(), Server::start(Flavour::Redis70, ServerOptions::new())];
@@ -206,7 +206,7 @@ const SLACK: i64 = 150;
 
 /// Reported against another project: <https://github.com/redisson/redisson/issues/2515>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_leadership_after_a_lost_one_is_extended_on_schedule() {
     let mut servers = Servers::start(3);
     let a = ReplicaOptions::new("job", "a", &servers.urls()).args(TIMING).start();
@@ -226,7 +226,7 @@ fn a_leadership_after_a_lost_one_is_extended_on_schedule() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_leadership_with_one_failed_round_is_extended_on_schedule() {
     let servers = Servers::start(3);
     let proxies: Vec<Proxy> = servers.iter().map(|server| Proxy::start(&server.address())).collect();

@@ -41,7 +41,7 @@ impl Stream {
 
 /// Reported against another project: <https://github.com/samcook/RedLock.net/issues/48>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_loss_during_a_pause_is_reported_before_leading_again() {
     let nodes = Servers::start(3);
     // The node timeout allows for a busy host, because a release that times out leaves its key until the TTL expires.
@@ -118,7 +118,7 @@ fn start_and_overwrite(lock: &str, foreign: &str) -> (Servers, Replica, u64) {
 
 /// Reported against another project: <https://github.com/go-redsync/redsync/issues/158>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn overwriting_the_key_on_a_majority_ends_leadership_at_once() {
     let (nodes, leader, at) = start_and_overwrite("job", "aW50cnVkZXI=");
     let lost = leader.wait_for_message("stepped down", 1, BRIEF);
@@ -143,7 +143,7 @@ fn overwriting_the_key_on_a_majority_ends_leadership_at_once() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_log_names_node_reason_and_foreign_owner() {
     let (nodes, leader, _) = start_and_overwrite("job", "worker-7:c29tZXRoaW5n");
     leader.wait_for_message("stepped down", 1, BRIEF);

@@ -23,7 +23,7 @@ fn replica(servers: &Servers, who: &str, nodes: &[usize], ttl: &str) -> Replica 
 
 /// Replicas whose node lists differ by one node never lead at once, because their quorums share a node (rule 23).
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn lists_that_change_by_one_node_in_each_roll_make_no_second_leader() {
     let servers = Servers::start(5);
     let lists: [&[usize]; 7] = [&[0, 1, 2], &[0, 1, 2, 3], &[0, 1, 2, 3, 4], &[1, 2, 3, 4], &[1, 2, 3], &[1, 2], &[2]];
@@ -53,7 +53,7 @@ fn lists_that_change_by_one_node_in_each_roll_make_no_second_leader() {
 
 /// Not guaranteed: two lists of three nodes with one node in common have two separate quorums (rule 23).
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn lists_that_differ_by_more_make_two_leaders_and_are_reported() {
     let servers = Servers::start(5);
     let (a, b) = (replica(&servers, "a", &[0, 1, 2], "500ms"), replica(&servers, "b", &[2, 3, 4], "500ms"));
@@ -76,7 +76,7 @@ fn lists_that_differ_by_more_make_two_leaders_and_are_reported() {
 /// The ratio is that of 8 s to 30 s. A replica that has seen the longer TTL waits for it, even if all nodes lose their
 /// data.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_with_a_shorter_ttl_waits_out_the_longer_quarantine() {
     const LONG: u64 = 3750;
     const QUARANTINE: u64 = LONG * 11 / 10;
@@ -118,7 +118,7 @@ fn a_replica_with_a_shorter_ttl_waits_out_the_longer_quarantine() {
 /// Not guaranteed: a contender with plain Redsync has no quarantine, and takes the lock from nodes that have lost their
 /// data.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn plain_redsync_makes_two_holders_after_an_empty_restart() {
     let mut servers = Servers::start(3);
     // Both restarts and the contender's lock must come before the first extend, which would refill a restarted node.

@@ -30,7 +30,7 @@ fn assert_detected(bug: &str, what: &str, scenario: impl Fn(&str) -> bool) {
 }
 
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn an_error_that_is_taken_for_a_vote_makes_two_leaders() {
     assert_detected("UnknownIsVote", "unknown reply as a vote", |bug| {
         let servers = Servers::of(Flavour::Redis70, 3);
@@ -58,7 +58,7 @@ fn an_error_that_is_taken_for_a_vote_makes_two_leaders() {
 }
 
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn a_clock_that_stops_during_a_suspend_makes_two_leaders() {
     assert_detected("MonotonicClock", "monotonic instead of boot clock, over a suspend", |bug| {
         let servers = Servers::of(Flavour::Redis70, 3);

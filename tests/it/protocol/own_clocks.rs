@@ -40,7 +40,7 @@ fn monotonic_ms_in_one_second(shift: impl Fn(&ShiftedClock)) -> u64 {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn the_monotonic_clock_stands_still_and_the_boot_clock_runs_on() {
     if setting("CLOCK_SHIM").is_some() {
         return print_monotonic_ms();
@@ -55,7 +55,7 @@ fn the_monotonic_clock_stands_still_and_the_boot_clock_runs_on() {
 ///
 /// Reported against another project: <https://github.com/rust-lang/rust/issues/87906>
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_leader_that_resumes_from_a_suspend_reports_at_once_that_it_does_not_lead() {
     const TTL: Duration = Duration::from_secs(1);
     let servers = Servers::start(3);
@@ -113,7 +113,7 @@ fn has_shifted_clocks(pid: u32) -> bool {
 
 /// A partitioned wrapper's child is killed before the deadline, which is a time on the boot clock (rule 10).
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_child_is_dead_before_the_deadline_although_the_monotonic_clock_stands_still() {
     const SETTINGS: [&str; 8] = ["--ttl", "2s", "--grace", "600ms", "--node-timeout", "300ms", "--log-level", "debug"];
     let nodes = Servers::start(3);
@@ -200,7 +200,7 @@ fn connections(server: &Server) -> BTreeSet<String> {
 ///
 /// Reported against another project: <https://github.com/kubernetes/kubernetes/issues/125761>
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn setting_the_wall_clock_of_a_leader_has_no_effect() {
     const SECOND: i64 = 1_000_000;
     const HOUR: i64 = 3600 * SECOND;

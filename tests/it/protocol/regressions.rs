@@ -8,7 +8,7 @@ use test_support::{ReplicaOptions, SOON, Servers, assert_safe, figure, let_time_
 
 /// A failed attempt is cleaned up on a new connection, which must not be mistaken for the end of a network outage.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_candidate_backs_off_after_corrupted_acquire_replies() {
     let nodes = Servers::start(3);
     std::thread::scope(|scope| {

@@ -38,7 +38,7 @@ fn wait_for_holder(replica: &Replica, leader: &str) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_standby_rejects_a_plain_resign_and_names_drain() {
     let servers = Servers::start(3);
     let [leader, standby] = start(&servers, "job");
@@ -51,7 +51,7 @@ fn a_standby_rejects_a_plain_resign_and_names_drain() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn resign_with_a_duration_keeps_a_standby_from_campaigning_until_it_is_undone() {
     let servers = Servers::start(1);
     let [leader, standby] = start(&servers, "job");
@@ -65,7 +65,7 @@ fn resign_with_a_duration_keeps_a_standby_from_campaigning_until_it_is_undone() 
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn work_that_resigns_at_its_start_backs_off() {
     let servers = Servers::start(1);
     let script = r#""$CLI" resign; exec sleep 600"#;
@@ -85,7 +85,7 @@ fn work_that_resigns_at_its_start_backs_off() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn resign_on_every_replica_in_any_order_leaves_a_leader() {
     let servers = Servers::start(3);
     let longest_gap = |order: [usize; 3]| {
@@ -111,7 +111,7 @@ fn resign_on_every_replica_in_any_order_leaves_a_leader() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn two_replicas_can_resign_in_turn() {
     let servers = Servers::start(3);
     let replicas: [Replica; 2] = start(&servers, "job");
@@ -127,7 +127,7 @@ fn two_replicas_can_resign_in_turn() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn resign_reports_the_successor_and_a_drain_can_be_undone() {
     let servers = Servers::start(1);
     let [leader, standby] = start(&servers, "job");
@@ -158,7 +158,7 @@ fn resign_reports_the_successor_and_a_drain_can_be_undone() {
 
 /// The test simulates the other replicas, because a real one cannot be made to lead only between two lock checks.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_status_page_lists_each_leadership_once() {
     let servers = Servers::start(1);
     let [leader, standby] = start(&servers, "job");
@@ -184,7 +184,7 @@ fn the_status_page_lists_each_leadership_once() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn every_status_output_shows_the_remaining_cooldown() {
     let servers = Servers::start(3);
     let [replica] = start(&servers, "job");
@@ -202,7 +202,7 @@ fn every_status_output_shows_the_remaining_cooldown() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn there_is_no_roll_call_with_more_than_100_subscribers() {
     let servers = Servers::start(1);
     let [leader] = start(&servers, "job");
@@ -217,7 +217,7 @@ fn there_is_no_roll_call_with_more_than_100_subscribers() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn only_a_replica_that_held_the_lock_reports_a_handover() {
     let servers = Servers::start(1);
     let [leader, _successor] = start(&servers, "job");
@@ -231,7 +231,7 @@ fn only_a_replica_that_held_the_lock_reports_a_handover() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_leader_that_wins_again_advises_naming_a_standby_only_if_there_is_one() {
     let servers = Servers::start(1);
     let [alone] = start(&servers, "alone");

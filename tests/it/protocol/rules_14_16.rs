@@ -58,7 +58,7 @@ impl ProxiedNode {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_acquire_that_arrives_after_its_own_release_is_rejected() {
     let mut node = proxied_node();
     let hold = node.proxy.hold(Direction::Request, b"late:1");
@@ -80,7 +80,7 @@ fn an_acquire_that_arrives_after_its_own_release_is_rejected() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_release_is_pipelined_on_the_connection_of_its_acquire() {
     let mut node = proxied_node();
     let hold = node.proxy.hold(Direction::Reply, b"own:1");
@@ -98,7 +98,7 @@ fn a_release_is_pipelined_on_the_connection_of_its_acquire() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_first_release_on_a_server_takes_effect_without_any_reply() {
     let server = Server::start(Flavour::Redis70, ServerOptions::new());
     let proxy = Proxy::start(&server.address());
@@ -117,7 +117,7 @@ fn the_first_release_on_a_server_takes_effect_without_any_reply() {
 /// A replaced connection stays open for one node timeout, and carries the release of its acquire while there is no new
 /// connection (rules 15 and 16).
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_timed_out_connection_carries_the_release_and_closes_one_node_timeout_later() {
     let mut node = proxied_node();
     let before = node.clients();
@@ -151,7 +151,7 @@ fn a_timed_out_connection_carries_the_release_and_closes_one_node_timeout_later(
 
 /// A release uses the current connection, even if its acquire is still unanswered on a replaced one (rule 15).
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_release_does_not_follow_its_acquire_into_a_dead_connection() {
     const PATIENCE: Duration = Duration::from_secs(60);
     const NODE_TIMEOUT_MS: u64 = 450;
@@ -189,7 +189,7 @@ fn a_release_does_not_follow_its_acquire_into_a_dead_connection() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_release_uses_the_new_connection_after_a_reset() {
     let mut node = proxied_node();
     node.lock_client.set_live(Some(ATTEMPT));
@@ -202,7 +202,7 @@ fn a_release_uses_the_new_connection_after_a_reset() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn at_most_one_round_and_one_release_are_in_flight_and_the_newest_round_waits() {
     let mut node = proxied_node();
     let hold = node.proxy.hold(Direction::Reply, b"free");
@@ -229,7 +229,7 @@ fn at_most_one_round_and_one_release_are_in_flight_and_the_newest_round_waits() 
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn every_release_that_cannot_be_written_is_answered_and_only_a_few_wait() {
     let mut node = proxied_node();
     node.proxy.set(Mode::Blackhole);
@@ -241,7 +241,7 @@ fn every_release_that_cannot_be_written_is_answered_and_only_a_few_wait() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_flushed_script_is_sent_whole_within_the_same_timeout() {
     let mut node = proxied_node();
     node.server.cli(&["SCRIPT", "FLUSH"]);
@@ -256,7 +256,7 @@ fn a_flushed_script_is_sent_whole_within_the_same_timeout() {
 /// A request that still waits for its connection is dropped when its attempt is abandoned, so it leaves no grant to
 /// clean up (rules 14 and 16).
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn requests_of_an_abandoned_attempt_are_not_sent() {
     let mut node = proxied_node();
 
@@ -293,7 +293,7 @@ fn requests_of_an_abandoned_attempt_are_not_sent() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_request_in_flight_on_a_lost_connection_fails_and_is_not_resent() {
     let mut node = proxied_node();
     let hold = node.proxy.hold(Direction::Request, b"lost:1");
@@ -337,7 +337,7 @@ fn reconnects_happen_once_per_round_and_renew_interval_and_are_rate_limited() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn requests_that_wait_for_a_connection_fail_with_it_or_at_their_timeout() {
     // The server is silent. The connection attempt fails after one second, and the request after its node timeout.
     let fake = Fake::start(|_| Answer::Silence);

@@ -60,7 +60,7 @@ impl Fixture {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn rule_1_a_reply_contains_the_full_state() {
     on_every_voter(|b| {
         let answer = b.lock_client.answer(acquire("a:1", T));
@@ -86,7 +86,7 @@ fn rule_1_a_reply_contains_the_full_state() {
 /// A node has no vote for one quarantine if its marker is missing, unreadable, another run's or from the future
 /// (rule 2).
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn rule_2_a_node_that_is_new_or_has_lost_its_data_has_no_vote_for_a_quarantine() {
     on_every_server(|b| {
         // `observe` writes nothing. An acquire writes the marker, is rejected, and reports the remaining time.
@@ -130,7 +130,7 @@ fn rule_2_a_node_that_is_new_or_has_lost_its_data_has_no_vote_for_a_quarantine()
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn rule_2_where_scripts_may_not_call_info_the_connections_own_run_id_is_used() {
     // Only a proxy can allow INFO outside of scripts and deny it inside. A non-empty argument stands in for that case.
     on_every_voter(|b| {
@@ -156,7 +156,7 @@ fn rule_2_where_scripts_may_not_call_info_the_connections_own_run_id_is_used() {
 
 /// A foreign key is reported and never changed, and the recorded owner's key lasts for at most one TTL (rule 3).
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn rule_3_a_key_without_expiry_is_reported_and_an_excessive_ttl_is_shortened() {
     on_every_voter(|b| {
         // A key without an expiry gives no time at which the node will be free.
@@ -187,7 +187,7 @@ fn rule_3_a_key_without_expiry_is_reported_and_an_excessive_ttl_is_shortened() {
 
 /// A node grants the lock only to its current owner, or if it is free and the token is above its largest (rule 4).
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn rule_4_acquire_grants_only_a_free_lock_to_a_larger_token() {
     on_every_voter(|b| {
         // A larger token does not take a lock that is held.
@@ -233,7 +233,7 @@ fn rule_4_acquire_grants_only_a_free_lock_to_a_larger_token() {
 
 /// An extend renews the caller's own key, and refills a missing key only for an unfinished leadership (rule 5).
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn rule_5_extend_renews_or_refills_only_a_current_leadership() {
     on_every_voter(|b| {
         // The shortened expiry makes the renewal visible. The extend also marks all earlier leaderships as finished.
@@ -278,7 +278,7 @@ fn lasting_claim() -> Claim {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn rule_5_an_extend_renews_the_reservation_that_outlasts_a_deleted_key() {
     let mut b = Fixture::start(Flavour::Redis70);
     b.wait_for_vote();
@@ -297,7 +297,7 @@ fn rule_5_an_extend_renews_the_reservation_that_outlasts_a_deleted_key() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn rule_6_only_its_owners_release_ends_a_reservation() {
     let mut b = Fixture::start(Flavour::Redis70);
     b.wait_for_vote();
@@ -315,7 +315,7 @@ fn rule_6_only_its_owners_release_ends_a_reservation() {
 
 /// A release deletes only the caller's key, and burns its token whether or not the key was there (rule 6).
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn rule_6_release_deletes_only_its_own_key_and_uses_up_its_token() {
     on_every_voter(|b| {
         // The release of a leadership marks it as finished, and ends its reservation.
@@ -351,7 +351,7 @@ fn rule_6_release_deletes_only_its_own_key_and_uses_up_its_token() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn rule_6_only_a_release_wakes_subscribers() {
     on_every_voter(|b| {
         wait_until("the client subscribes", SOON, || {
@@ -373,7 +373,7 @@ fn rule_6_only_a_release_wakes_subscribers() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn rule_7_a_lock_check_reports_the_holder_and_the_time_until_the_lock_is_free() {
     on_every_server(|b| {
         assert_eq!(b.lock_client.answer(lock_check()).verdict, Verdict::Free);
@@ -396,7 +396,7 @@ fn rule_7_a_lock_check_reports_the_holder_and_the_time_until_the_lock_is_free() 
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_state_that_cannot_be_read_is_an_error_and_never_zero() {
     on_every_voter(|b| {
         for (field, value) in [
@@ -423,7 +423,7 @@ fn a_state_that_cannot_be_read_is_an_error_and_never_zero() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_key_with_foreign_data_is_left_alone() {
     on_every_server(|b| {
         b.server.cli(&["SET", STATE, "x"]);
@@ -439,7 +439,7 @@ fn a_key_with_foreign_data_is_left_alone() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn with_full_memory_extends_succeed_and_new_acquires_fail() {
     on_every_voter(|b| {
         b.lock_client.answer(acquire("d:1", T));
@@ -455,7 +455,7 @@ fn with_full_memory_extends_succeed_and_new_acquires_fail() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn errors_inside_scripts_are_read_on_every_version() {
     on_every_voter(|b| {
         b.server.cli(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
@@ -470,7 +470,7 @@ fn errors_inside_scripts_are_read_on_every_version() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_user_without_the_channel_takes_and_releases_the_lock() {
     on_every_voter(|b| {
         b.server.cli(&["ACL", "SETUSER", "u", "on", ">p", "~*", "resetchannels", "+@all", "-pubsub", "-publish"]);

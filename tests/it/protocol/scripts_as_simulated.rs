@@ -609,25 +609,25 @@ fn compare(flavour: Flavour) {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn the_simulated_node_matches_redis_6_2() {
     compare(Flavour::Redis62);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_simulated_node_matches_redis_7_0() {
     compare(Flavour::Redis70);
 }
 
 #[test]
-#[ignore = "needs Valkey"]
+#[ignore = "needs valkey"]
 fn the_simulated_node_matches_valkey_9() {
     compare(Flavour::Valkey9);
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn the_simulated_node_matches_through_demotions_and_promotions() {
     use Change::{DeletePromotedField, Demote, ForgetPromotion, Promote};
     let quarantine = Duration::from_millis(1);
@@ -664,7 +664,7 @@ fn the_simulated_node_matches_through_demotions_and_promotions() {
 
 /// Every script mutant of the simulator causes a difference, which is found and shrunk.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn each_script_mutant_differs_from_a_real_node() {
     let mut nodes = NodePair::start(Flavour::Redis70);
     for mutant in Mutant::ALL

@@ -29,7 +29,7 @@ struct Fixture {
 ///
 /// Reported against another project: <https://github.com/redisson/redisson/issues/7272>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn no_key_is_left_behind_whatever_was_in_flight() {
     // The delay keeps requests in flight for long enough that a shutdown at a random time often meets one.
     let nodes = Servers::start(3);
@@ -142,14 +142,14 @@ fn stop_one_replica(fixture: &Fixture, lock: &str, run: usize, rng: &mut Rng) {
 /// When a pod's grace period is over, the kubelet kills the app and sends SIGTERM to the sidecar at about the same
 /// moment.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_lock_outlives_an_app_that_uses_up_its_grace_period() {
     outlives_the_app(Duration::from_secs(6));
 }
 
 /// With a grace period of 1 s, the kubelet kills the app a second after that SIGTERM.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_lock_outlives_an_app_with_one_second_of_grace() {
     outlives_the_app(Duration::from_secs(1));
 }

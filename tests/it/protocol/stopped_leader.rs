@@ -12,7 +12,7 @@ const READYZ: &[u8] = b"GET /readyz HTTP/1.1\r\nHost: replica\r\n\r\n";
 
 /// A leadership ends at its deadline even if the process is stopped, and no late extend restores it (rules 5 and 12).
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn a_stopped_leader_does_not_lead_when_it_continues() {
     for &(flavour, nodes) in sets() {
         with_timers(|timers| stop_and_resume(timers, flavour, nodes));

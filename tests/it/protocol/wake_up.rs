@@ -10,7 +10,7 @@ use test_support::*;
 /// The replies to the standby's lock check are held back until the leader has released and the wake-up has arrived.
 /// They report that the lock is held for almost a TTL, so only the wake-up reveals the release.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_wake_up_during_a_round_makes_the_next_lock_check_immediate() {
     let servers = Servers::start(3);
     let proxies: Vec<Proxy> = servers.iter().map(|server| Proxy::start(&server.address())).collect();

@@ -82,7 +82,7 @@ impl Drop for WakeUpPublisher {
 
 /// Reported against another project: <https://github.com/go-redsync/redsync/issues/186>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_bare_majority_is_widened_within_two_extends() {
     let fixture = Fixture::start("job");
     let monitor = fixture.nodes[0].monitor();
@@ -97,7 +97,7 @@ fn a_bare_majority_is_widened_within_two_extends() {
 /// A leader that won with a bare majority survives the data loss of one of those nodes, because its extends have
 /// refilled the others (rules 5 and 13).
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_empty_node_makes_no_second_leader() {
     let mut fixture = Fixture::start("job");
     fixture.unblock();
@@ -133,7 +133,7 @@ fn an_empty_node_makes_no_second_leader() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_foreign_value_is_never_overwritten() {
     let fixture = Fixture::start("job");
     assert_eq!(fixture.nodes[4].cli(&["SET", "job", "another", "PX", "60000"]).text(), "OK");

@@ -31,7 +31,7 @@ const MAX_CALM: Duration = Duration::from_secs(3);
 const MUTANT_TRIES: usize = 3;
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn replicas_never_work_at_once_under_random_faults() {
     let mut rng = Rng::seeded("python_client::faults");
     let schedules = deal_faults(&mut rng, scale().pick(4, 8), scale().pick(1, 24));
@@ -58,7 +58,7 @@ fn replicas_never_work_at_once_under_random_faults() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries and a build with mutants"]
+#[ignore = "needs mutants, python-libraries"]
 fn a_withdrawable_promise_that_hides_a_check_makes_replicas_overlap() {
     let app = Program::worker("leader_token start_while_leading:fast", "--stop-time=0");
     assert_detected("WithdrawableHidesPromise", &app, |world, leader| {
@@ -68,7 +68,7 @@ fn a_withdrawable_promise_that_hides_a_check_makes_replicas_overlap() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries and a build with mutants"]
+#[ignore = "needs mutants, python-libraries"]
 fn a_withdrawal_for_an_earlier_token_makes_replicas_overlap() {
     // This stop leaves a busy host time for the replay, and still ends within the promise.
     let app = Program::worker("start_while_leading:fast", "--stop-time=2");

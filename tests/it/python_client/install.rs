@@ -11,7 +11,7 @@ use test_support::{LONG, Port, ReplicaOptions, Servers, TempDir, quoted, reposit
 const PAGE: &str = "docs/reference/python.md";
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn the_package_installs_from_a_clone_and_from_a_git_url() {
     let directory = TempDir::new();
     let clone = make_clone(&directory, "022");
@@ -25,7 +25,7 @@ fn the_package_installs_from_a_clone_and_from_a_git_url() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn the_wheel_is_reproducible_and_has_the_name_in_the_dockerfile() {
     let dockerfile = code_block(PAGE, "Adding it to an image", "dockerfile");
     let copied = dockerfile.strip_prefix("COPY ").and_then(|rest| rest.split(' ').next()).unwrap();
@@ -44,7 +44,7 @@ fn the_wheel_is_reproducible_and_has_the_name_in_the_dockerfile() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn the_check_in_the_readme_ignores_a_proxy_and_survives_a_missing_sidecar() {
     let code = code_block("README.md", "Check for leadership", "python");
     let nodes = Servers::start(1);

@@ -15,67 +15,67 @@ use test_support::{assert_safe, figure, let_time_pass, wait_until};
 use trial::{Pod, Recipe, TIMEOUT, Trial, Variant};
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_store_in_memory_runs_each_tick_once() {
     runs_each_tick_once(Recipe::MemoryStore, &[]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_shared_store_runs_each_tick_once() {
     runs_each_tick_once(Recipe::SharedStore, &[]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_check_runs_each_tick_once() {
     runs_each_tick_once(Recipe::Check, &[]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_check_runs_each_tick_once_under_gevent() {
     runs_each_tick_once(Recipe::Check, &["--worker-class=gevent"]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_coroutine_runs_each_tick_once() {
     runs_each_tick_once(Recipe::Coroutine, &[]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_store_in_memory_does_not_overlap_at_a_handover() {
     never_overlaps(Recipe::MemoryStore, &[Fault::Resign]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn an_async_scheduler_does_not_overlap_at_a_handover() {
     never_overlaps(Recipe::AsyncScheduler, &[Fault::Resign]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_store_in_memory_repeats_no_tick_with_clock_skew() {
     repeats_no_tick_with_clock_skew(Recipe::MemoryStore);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_store_in_memory_doubles_ticks_with_a_plain_check_alone() {
     doubles_ticks_without_the_package(Recipe::MemoryStore);
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_shared_store_doubles_ticks_with_a_plain_check_alone() {
     doubles_ticks_without_the_package(Recipe::SharedStore);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_coroutine_doubles_ticks_with_a_plain_check_alone() {
     doubles_ticks_without_the_package(Recipe::Coroutine);
 }

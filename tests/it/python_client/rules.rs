@@ -6,43 +6,43 @@ use test_support::python_client::python;
 use test_support::{LONG, Port, ReplicaOptions, Servers, assert_safe, binary, figure, quoted, run};
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_name_belongs_to_one_process() {
     figure("the Python client", run_module("names").trim());
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn tasks_start_stop_and_exit_as_documented() {
     run_module("tasks");
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn bad_settings_raise_or_warn() {
     run_module("settings");
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn tasks_are_cancelled_before_thread_pools_are_joined() {
     run_module("exits.InterpreterExit");
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_child_that_a_task_has_forked_never_calls_it_again() {
     run_module("exits.ForkedChild");
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn slow_and_failed_requests_are_noticed() {
     run_module("failures");
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_swallowed_cancellation_is_repeated() {
     run_module("handovers.SwallowedCancellation");
 }

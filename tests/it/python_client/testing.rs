@@ -10,7 +10,7 @@ use test_support::{TempDir, run};
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_stubborn_task_fails_only_its_own_test() {
     // The orderly tests run last, and use the name of the tasks that still run.
     let output = run("unittest", unittest(&["fake.Stubborn", "fake.Orderly"]), TIMEOUT);
@@ -21,7 +21,7 @@ fn a_stubborn_task_fails_only_its_own_test() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn the_unit_test_in_the_reference_passes() {
     let directory = TempDir::new();
     directory.write("example.py", &code_block("docs/reference/python.md", "Unit tests", "python"));

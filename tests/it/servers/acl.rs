@@ -15,7 +15,7 @@ fn acl_line() -> String {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn the_documented_acl_line_is_enough_and_the_acl_log_stays_empty() {
     let line = acl_line();
     let words: Vec<&str> = line.split(' ').collect();
@@ -55,7 +55,7 @@ fn the_documented_acl_line_is_enough_and_the_acl_log_stays_empty() {
 
 /// A server in cluster mode that has all slots works like one without a cluster.
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn the_documented_acl_line_is_enough_on_a_cluster_of_one_shard() {
     let slots: Vec<String> = (0..16384).map(|slot: u32| slot.to_string()).collect();
     let slots: Vec<&str> = ["CLUSTER", "ADDSLOTS"].into_iter().chain(slots.iter().map(String::as_str)).collect();
@@ -81,7 +81,7 @@ fn the_documented_acl_line_is_enough_on_a_cluster_of_one_shard() {
 ///
 /// Reported against another project: <https://github.com/redisson/redisson/issues/5439>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn no_operation_touches_a_key_outside_of_the_documented_pattern() {
     const LOCK: &str = "{leader:prod}:job";
     let servers = Servers::start(3);

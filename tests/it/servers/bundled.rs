@@ -72,7 +72,7 @@ impl Node {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_bundled_node_accepts_its_starting_password_and_the_last_three() {
     let node = Node::start("", None);
     let passwords = ["hidden-1", "hidden-$(x)*%s", ">hidden;#", "hidden-4"];
@@ -88,7 +88,7 @@ fn a_bundled_node_accepts_its_starting_password_and_the_last_three() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_bundled_node_ignores_an_invalid_secret_and_retries_a_failed_change() {
     let node = Node::start("", None);
     for (earlier, content) in ["", "hidden nopass", "hidden\nSHUTDOWN", "hidden\""].into_iter().enumerate() {
@@ -106,7 +106,7 @@ fn a_bundled_node_ignores_an_invalid_secret_and_retries_a_failed_change() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_bundled_node_starts_without_sleep_or_a_client() {
     for missing in ["redis-cli", "sleep"] {
         let node = Node::start(missing, None);
@@ -115,7 +115,7 @@ fn a_bundled_node_starts_without_sleep_or_a_client() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_bundled_node_starts_with_an_empty_or_zeroed_manifest() {
     for length in [0, 1, 88, 4096] {
         let node = Node::start("", Some(&"\0".repeat(length)));
@@ -124,7 +124,7 @@ fn a_bundled_node_starts_with_an_empty_or_zeroed_manifest() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_bundled_node_keeps_its_append_only_file_quick_to_load() {
     let answer = Node::start("", None).ask("first", "CONFIG GET auto-aof-rewrite-min-size");
     assert_eq!(answer.lines().last(), Some("8388608"));

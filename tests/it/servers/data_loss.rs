@@ -17,7 +17,7 @@ fn extend_commands(monitor: &Monitor) -> Vec<String> {
 
 /// Reported against another project: <https://github.com/leandromoreira/redlock-rb/issues/148>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_flushed_script_fails_no_extend() {
     with_timers(|timers| {
         let nodes = Servers::start(3);
@@ -51,7 +51,7 @@ fn a_flushed_script_fails_no_extend() {
 
 /// A leadership survives restarts of all nodes, one at a time and with time for a quarantine in between (rule 24).
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn flushed_scripts_and_restarts_lose_no_leadership() {
     with_timers(|timers| {
         let mut nodes = Servers::start(3);
@@ -85,7 +85,7 @@ fn exhaust_memory(nodes: &Servers) {
 
 /// Reported against another project: <https://github.com/redis/redis/issues/8623>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_leader_keeps_leading_when_nodes_are_out_of_memory() {
     with_timers(|timers| {
         let nodes = Servers::start(3);
@@ -108,7 +108,7 @@ fn the_leader_keeps_leading_when_nodes_are_out_of_memory() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_new_acquire_is_rejected_with_the_reason() {
     with_timers(|timers| {
         let nodes = Servers::start(3);

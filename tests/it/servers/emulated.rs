@@ -201,7 +201,7 @@ fn assert_no_vote(name: &str, limits: Limits, kind: &str, reason: &str, rejected
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_without_client_nothing_is_missing() {
     let nodes = assert_works(
         "a user without +client",
@@ -215,7 +215,7 @@ fn imitated_without_client_nothing_is_missing() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_without_evalsha_scripts_are_sent_whole() {
     let limits = Limits { denied: &["-evalsha"], ..Limits::default() };
     let nodes = assert_works("a user without +evalsha", limits, Handover::Announced, &["evalsha"]);
@@ -224,21 +224,21 @@ fn imitated_without_evalsha_scripts_are_sent_whole() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_where_evalsha_is_unknown_scripts_are_sent_whole() {
     let limits = Limits { unknown: &["EVALSHA"], ..Limits::default() };
     assert_works("a proxy that does not know EVALSHA", limits, Handover::Announced, &["evalsha"]);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_without_the_channel_a_handover_waits_for_timers() {
     let limits = Limits { denied: &["resetchannels"], ..Limits::default() };
     assert_works("a user without channels", limits, Handover::ByTimers, &["channel"]);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_where_subscribe_is_unknown_a_handover_waits_for_timers() {
     let limits = Limits { unknown: &["SUBSCRIBE", "PUBSUB"], ..Limits::default() };
     let nodes = assert_works("a proxy that does not know SUBSCRIBE", limits, Handover::ByTimers, &["channel"]);
@@ -246,14 +246,14 @@ fn imitated_where_subscribe_is_unknown_a_handover_waits_for_timers() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_where_scripts_may_not_call_info_the_client_passes_the_run_id() {
     let limits = Limits { denied: &["-info"], info: Some(&[]), ..Limits::default() };
     assert_works("INFO denied in scripts", limits, Handover::Announced, &["script-info"]);
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn imitated_keydb_works_like_redis_6_2() {
     let limits = Limits {
         flavour: Some(Flavour::Redis62),
@@ -264,7 +264,7 @@ fn imitated_keydb_works_like_redis_6_2() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_managed_service_without_any_optional_feature_works_by_timers() {
     let limits = Limits {
         denied: &["-info", "-config", "-client", "-@admin", "resetchannels"],
@@ -281,21 +281,21 @@ fn imitated_managed_service_without_any_optional_feature_works_by_timers() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_without_info_there_is_no_vote() {
     let limits = Limits { denied: &["-info"], ..Limits::default() };
     assert_no_vote("a user without +info", limits, "noperm", "see docs/reference/permissions.md", "noperm");
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_where_info_is_unknown_there_is_no_vote() {
     let limits = Limits { unknown: &["INFO"], ..Limits::default() };
     assert_no_vote("a proxy that does not know INFO", limits, "no-run-id", "unknown command", "no-run-id");
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn imitated_dragonfly_without_a_run_id_has_no_vote() {
     let limits = Limits {
         info: Some(&[("run_id:", ""), ("master_replid", ""), ("redis_version:", "redis_version:7.4.0")]),
@@ -306,7 +306,7 @@ fn imitated_dragonfly_without_a_run_id_has_no_vote() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_fake_service_that_hides_its_failovers_votes_only_if_the_user_accepts_that() {
     let limits = Limits { info: Some(&[("master_replid", "")]), denied: &["-info"], ..Limits::default() };
     assert_no_vote("an INFO without master_replid", limits, "unseen-failover", "master_replid", "unseen-failover");
@@ -317,7 +317,7 @@ fn a_fake_service_that_hides_its_failovers_votes_only_if_the_user_accepts_that()
 
 /// Reported against another project: <https://github.com/envoyproxy/envoy/issues/17926>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_fake_proxy_without_the_script_command_works() {
     let limits = Limits { unknown: &["SCRIPT"], ..Limits::default() };
     let nodes = assert_works("a proxy that does not know SCRIPT", limits, Handover::Announced, &[]);
@@ -338,7 +338,7 @@ fn a_fake_proxy_without_the_script_command_works() {
 
 /// Reported against another project: <https://github.com/twitter/twemproxy/issues/113>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_fake_proxy_that_disconnects_on_unused_commands_works() {
     let closes = &["SCRIPT", "HELLO", "CLIENT", "SELECT"];
     let nodes = Nodes::start(Limits { closes, ..Limits::default() });
@@ -349,7 +349,7 @@ fn a_fake_proxy_that_disconnects_on_unused_commands_works() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_fake_proxy_that_disconnects_on_a_command_is_reported_and_retried_with_backoff() {
     for (command, database) in [(&["INFO"], ""), (&["SELECT"], "/1")] {
         let mut nodes = Nodes::start(Limits { closes: command, ..Limits::default() });

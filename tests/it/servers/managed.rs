@@ -181,13 +181,13 @@ fn failovers(name: &str, scripts_have_info: bool) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_failover_behind_kept_connections_is_safe_if_scripts_may_not_call_info() {
     failovers("failover of a managed service, INFO denied in scripts", false);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_failover_behind_kept_connections_is_safe_if_scripts_may_call_info() {
     failovers("failover of a managed service, INFO in scripts", true);
 }

@@ -68,7 +68,7 @@ impl Scene {
 
 /// Reported against another project: <https://github.com/valkey-io/valkey/issues/2651>
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn one_clock_of_three_that_jumps_ahead_changes_nothing() {
     let scene = Scene::start();
     let token = scene.a.leader_json()["token"].as_u64();
@@ -87,7 +87,7 @@ fn one_clock_of_three_that_jumps_ahead_changes_nothing() {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_majority_of_clocks_that_jumps_ahead_ends_leadership_by_its_deadline() {
     let scene = Scene::start();
     let at = boot_ms();
@@ -115,7 +115,7 @@ fn a_majority_of_clocks_that_jumps_ahead_ends_leadership_by_its_deadline() {
 /// Not guaranteed: a partitioned leader cannot learn that a jump has expired its keys, so only its deadline ends the
 /// overlap (rule 12). The fencing token still orders the two leaders (rule 18).
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn after_a_jump_a_partitioned_leader_overlaps_its_successor_until_its_deadline() {
     let clock = ShiftedClock::new(0, 0);
     // On a single node, a new replica would wait for the abandoned leadership (rule 29).
@@ -144,7 +144,7 @@ fn after_a_jump_a_partitioned_leader_overlaps_its_successor_until_its_deadline()
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_clock_step_back_extends_the_key_of_a_dead_leader_by_at_most_its_ttl() {
     let scene = Scene::start();
     let dead = scene.a.kill9();
@@ -170,7 +170,7 @@ fn a_clock_step_back_extends_the_key_of_a_dead_leader_by_at_most_its_ttl() {
 
 /// Keys never expire on a server whose clock has stopped.
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_node_whose_clock_stands_still_keeps_nobody_from_leading() {
     let scene = Scene::start();
     scene.clocks[0].set(0, -1_000_000);

@@ -218,6 +218,6 @@ macro_rules! on {
     };
 }
 
-on!(redis_7_0, Flavour::Redis70, ignore = "needs redis-server");
-on!(redis_6_2, Flavour::Redis62, ignore = "needs Redis 6.2");
-on!(valkey_9, Flavour::Valkey9, ignore = "needs Valkey");
+on!(redis_7_0, Flavour::Redis70, ignore = "needs redis");
+on!(redis_6_2, Flavour::Redis62, ignore = "needs redis-6.2");
+on!(valkey_9, Flavour::Valkey9, ignore = "needs valkey");

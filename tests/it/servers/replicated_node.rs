@@ -43,7 +43,7 @@ fn wait_for_rejection(replica: &Replica) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_stays_up_and_campaigns_once_the_redis_replicas_are_gone() {
     let (primary, redis_replica) = replicated_pair();
     let replica = candidate("a", &[primary.url()]).start();
@@ -60,7 +60,7 @@ fn a_replica_stays_up_and_campaigns_once_the_redis_replicas_are_gone() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_failover_does_not_end_the_rejection() {
     let (primary, redis_replica) = replicated_pair();
     let address = Proxy::start(&primary.address());
@@ -78,7 +78,7 @@ fn a_failover_does_not_end_the_rejection() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_redis_replica_that_attaches_later_deposes_nobody() {
     let primary = server(Flavour::Redis70);
     let leader = candidate("leader", &[primary.url()]).start();
@@ -100,7 +100,7 @@ fn a_redis_replica_that_attaches_later_deposes_nobody() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_flag_or_a_quorum_of_several_nodes_lets_a_replica_campaign() {
     let (primary, _redis_replica) = replicated_pair();
     let other = Servers::start(1);
@@ -113,7 +113,7 @@ fn the_flag_or_a_quorum_of_several_nodes_lets_a_replica_campaign() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_job_fails_rather_than_skips_even_if_another_replica_has_the_lock() {
     let (primary, _redis_replica) = replicated_pair();
     let holder = candidate("holder", &[primary.url()]).args([ALLOW]).start();
@@ -128,7 +128,7 @@ fn a_job_fails_rather_than_skips_even_if_another_replica_has_the_lock() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn doctor_and_wait_name_the_choice() {
     let (primary, _redis_replica) = replicated_pair();
     let url = primary.url();
@@ -144,7 +144,7 @@ fn doctor_and_wait_name_the_choice() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_elector_needs_its_setting_and_a_plain_mutex_needs_none() {
     let (primary, _redis_replica) = replicated_pair();
     let nodes = [primary.url()];

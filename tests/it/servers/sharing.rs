@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 const PASSWORD: &str = "S3cr3t";
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_team_user_can_access_only_its_own_locks() {
     std::thread::scope(|scope| {
         for flavour in Flavour::ALL {
@@ -76,7 +76,7 @@ fn create_user(servers: &Servers) {
 
 /// With `SCALE=soak`, this prints the figures for docs/reference/performance.md.
 #[test]
-#[ignore = "needs Valkey"]
+#[ignore = "needs valkey"]
 fn a_replica_costs_two_connections_and_a_lock_two_keys() {
     let (locks, window) = scale().pick((3, 4), (100, 60));
     // Configure the servers like the chart's own nodes.

@@ -72,7 +72,7 @@ fn assert_rejected(options: ReplicaOptions, wanted: &[&str]) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_waits_for_nodes_that_are_down() {
     let mut servers = Servers::start(3);
     servers.iter_mut().for_each(Server::kill);
@@ -92,7 +92,7 @@ fn a_replica_waits_for_nodes_that_are_down() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_redis_replica_has_no_vote_until_it_is_promoted() {
     let (servers, primary) = (Servers::start(3), Servers::start(1));
     for server in servers.iter() {
@@ -109,7 +109,7 @@ fn a_redis_replica_has_no_vote_until_it_is_promoted() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_waits_for_nodes_with_too_many_connections() {
     let servers = Servers::start(3);
     let mut clients: Vec<_> = servers.iter().map(|server| server.client().unwrap()).collect();
@@ -125,7 +125,7 @@ fn a_replica_waits_for_nodes_with_too_many_connections() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_waits_for_nodes_without_free_memory() {
     let servers = Servers::start(3);
     let limit =
@@ -139,7 +139,7 @@ fn a_replica_waits_for_nodes_without_free_memory() {
 
 /// Reported against another project: <https://github.com/redis-rs/redis-rs/issues/343>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_wrong_password_is_reported_within_the_connect_timeout() {
     let servers = Servers::start(3);
     let mut clients: Vec<_> = servers.iter().map(|server| server.client().unwrap()).collect();
@@ -163,7 +163,7 @@ fn a_wrong_password_is_reported_within_the_connect_timeout() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_wrong_password_on_one_of_three_nodes_is_tolerated() {
     let servers = Servers::start(3);
     servers[1].client().unwrap().call(&["CONFIG", "SET", "requirepass", "right"]).unwrap();
@@ -177,7 +177,7 @@ fn a_wrong_password_on_one_of_three_nodes_is_tolerated() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_replica_that_no_node_authenticates_is_alive_and_not_ready() {
     let servers: Vec<Server> =
         (0..3).map(|_| Server::start(Flavour::Redis70, ServerOptions::new().password("right"))).collect();
@@ -189,7 +189,7 @@ fn a_replica_that_no_node_authenticates_is_alive_and_not_ready() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_key_of_another_type_is_kept_and_named() {
     for (key, kind_of_data) in [(LOCK, "hash"), (STATE, "list")] {
         let servers = Servers::start(3);
@@ -228,7 +228,7 @@ impl Foreign {
 
 /// Reported against another project: <https://github.com/mike-marcacci/node-redlock/issues/38>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_foreign_key_is_left_alone() {
     let Foreign { servers, replica } = Foreign::start();
     stays_true("nobody leads", TTL * 3, || !replica.leads());
@@ -241,7 +241,7 @@ fn a_foreign_key_is_left_alone() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_log_describes_a_foreign_key() {
     let Foreign { servers, replica } = Foreign::start();
     let line = replica.wait_for_message("node has no vote", 1, BRIEF);
@@ -259,7 +259,7 @@ fn the_log_describes_a_foreign_key() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn one_server_at_two_addresses_has_one_vote() {
     let servers = Servers::start(2);
     let path = Proxy::start(&servers[0].address());
@@ -275,7 +275,7 @@ fn one_server_at_two_addresses_has_one_vote() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn one_server_at_all_addresses_is_rejected() {
     let servers = Servers::start(1);
     let (path, localhost) = (Proxy::start(&servers[0].address()), format!("redis://localhost:{}", servers[0].port()));
@@ -286,7 +286,7 @@ fn one_server_at_all_addresses_is_rejected() {
 
 /// Reported against another project: <https://github.com/tompave/fun_with_flags/issues/202>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_shards_of_a_cluster_are_rejected() {
     let cluster = || ServerOptions::new().args(["--cluster-enabled", "yes"]);
     let shards: Vec<Server> = (0..3).map(|_| Server::start(Flavour::Redis70, cluster())).collect();
@@ -317,7 +317,7 @@ fn the_shards_of_a_cluster_are_rejected() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn servers_without_eval_are_rejected() {
     let options_of = || ServerOptions::new().args(["--rename-command", "EVAL", ""]);
     let servers: Vec<Server> = (0..3).map(|_| Server::start(Flavour::Redis70, options_of())).collect();
@@ -326,7 +326,7 @@ fn servers_without_eval_are_rejected() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_newer_state_is_rejected_once_every_node_has_answered() {
     let mut servers = Servers::start(3);
     for server in servers.iter() {
@@ -387,7 +387,7 @@ fn acl_options(identity: &str, servers: &Servers) -> ReplicaOptions {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_documented_permissions_are_enough_and_each_missing_one_is_named() {
     let servers = Servers::start(3);
     servers.iter().for_each(|server| allow(server, ""));
@@ -420,7 +420,7 @@ fn the_documented_permissions_are_enough_and_each_missing_one_is_named() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_missing_permission_is_named_before_7_0_and_on_valkey() {
     for (flavour, named) in [(Flavour::Redis62, "(GET)"), (Flavour::Valkey9, "'get'")] {
         let servers = Servers::of(flavour, 1);
@@ -432,7 +432,7 @@ fn a_missing_permission_is_named_before_7_0_and_on_valkey() {
 
 /// Reported against another project: <https://github.com/SPSCommerce/redlock-py/pull/6>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_quorum_counts_all_configured_nodes() {
     let servers = Servers::start(5);
     let paths: Vec<Proxy> = servers.addresses().iter().map(|address| Proxy::start(address)).collect();
@@ -462,7 +462,7 @@ fn the_quorum_counts_all_configured_nodes() {
 
 /// Reported against another project: <https://github.com/samcook/RedLock.net/issues/29>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_even_number_of_nodes_is_warned_about() {
     for (count, failures, better) in [(2, "0 failures are", "3 nodes would tolerate 1"), (4, "1 failure is", "5 nodes")]
     {
@@ -476,7 +476,7 @@ fn an_even_number_of_nodes_is_warned_about() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn losing_half_of_the_nodes_ends_the_leadership_without_a_crash() {
     for count in [2, 4] {
         let mut servers = Servers::start(count);
@@ -504,7 +504,7 @@ fn track(replica: &Replica) -> Track {
 
 /// Reported against another project: <https://github.com/kubernetes/kubernetes/issues/61151>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn two_replicas_with_one_identity_exclude_each_other() {
     let servers = Servers::start(3);
     let twin = || options("twin", &servers.urls()).env("HOSTNAME", "twin").env("POD_NAME", "twin");
@@ -521,7 +521,7 @@ fn two_replicas_with_one_identity_exclude_each_other() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_restarted_replica_does_not_inherit_its_leadership() {
     let servers = Servers::start(3);
     let first = options("same", &servers.urls()).start();

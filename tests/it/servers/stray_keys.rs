@@ -30,7 +30,7 @@ const DAMAGES: [Damage; 11] = [
 
 /// In all cases the lock is new: the nodes have known it for little more than a quarantine.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn one_wrong_node_costs_one_vote_and_no_leader() {
     let (three, five) = (Servers::start(3), Servers::start(5));
     let rows: Vec<(&Servers, Damage)> =
@@ -76,7 +76,7 @@ fn assert_tolerated(servers: &Servers, (what, commands): Damage) {
 
 /// The standby briefly gets a vote on a node that has lost the lock's state, but never leads.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_standby_with_a_ttl_of_a_day_takes_no_votes() {
     for count in [3, 5] {
         let servers = Servers::start(count);

@@ -38,25 +38,25 @@ fn assert_down_until_repaired(damage: &[&str], repair: &[&str]) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_node_with_a_newer_state_is_down() {
     assert_down_until_repaired(&["HSET", STATE, "v", "2"], &["HSET", STATE, "v", "1"]);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_node_with_an_impossible_token_is_down() {
     assert_down_until_repaired(&["HSET", STATE, "token", &(1_u64 << 52).to_string()], &["DEL", STATE]);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_node_whose_lock_key_has_no_expiry_is_down() {
     assert_down_until_repaired(&["SET", "job", "stranger"], &["DEL", "job"]);
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_node_in_quarantine_is_up() {
     let election = Election::start();
 
@@ -68,7 +68,7 @@ fn a_node_in_quarantine_is_up() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_node_with_the_expiring_key_of_another_client_is_up() {
     let election = Election::start();
 

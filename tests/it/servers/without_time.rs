@@ -46,7 +46,7 @@ fn kill_after_promise(leader: &Replica) -> u64 {
 
 /// Lock recovery never frees the lock while the app may rely on a reported validity (rules 25 and 27).
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn no_other_replica_leads_during_the_promise_of_a_restarted_sidecar() {
     let nodes = nodes_without_time();
     let lock = lock(&nodes);
@@ -71,7 +71,7 @@ fn no_other_replica_leads_during_the_promise_of_a_restarted_sidecar() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_restarted_sidecar_recovers_its_lock() {
     let nodes = nodes_without_time();
     let sidecar = options(&nodes, "a").port(&Port::claim().into());
@@ -85,7 +85,7 @@ fn a_restarted_sidecar_recovers_its_lock() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn resign_reaches_its_target_although_another_replica_is_preferred() {
     let nodes = nodes_without_time();
     let a = options(&nodes, "a").args(["--priority", "low"]).start();
@@ -102,7 +102,7 @@ fn resign_reaches_its_target_although_another_replica_is_preferred() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_target_that_does_not_campaign_costs_at_most_one_ttl() {
     let nodes = nodes_without_time();
     let leader = options(&nodes, "a").start();
@@ -118,7 +118,7 @@ fn a_target_that_does_not_campaign_costs_at_most_one_ttl() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_plain_release_frees_the_lock_and_status_counts_the_votes() {
     let nodes = nodes_without_time();
     let leader = options(&nodes, "a").start();

@@ -14,7 +14,7 @@ fn start(flavour: Flavour, args: &[&str]) -> Server {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_redis_sentinel_is_recognised() {
     let (directory, port) = (TempDir::new(), Port::claim());
     let mut command = Command::new("redis-server");
@@ -35,7 +35,7 @@ fn a_redis_sentinel_is_recognised() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_cluster_node_without_the_cluster_command_is_recognised() {
     let server = start(Flavour::Redis70, &["--cluster-enabled", "yes", "--rename-command", "CLUSTER", "SECRET"]);
     server.cli(&["SECRET", "ADDSLOTSRANGE", "0", "16383"]);
@@ -78,7 +78,7 @@ fn a_full_tls_server_is_not_reported_as_a_bad_certificate() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_command_that_scripts_lack_is_known_on_each_server() {
     for flavour in Flavour::ALL {
         let server = start(flavour, &["--rename-command", "PEXPIRE", ""]);
@@ -105,7 +105,7 @@ fn a_fake_envoy_that_lacks_info_gives_no_run_id() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_database_that_is_not_there_is_named() {
     let server = start(Flavour::Redis70, &[]);
     let found = Found::on(&[format!("{}/99", server.url())], &[]);
@@ -115,7 +115,7 @@ fn a_database_that_is_not_there_is_named() {
 
 /// Up to Redis 7.2, INFO lists every error text. Here those come from thousands of scripts of another client.
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn an_info_reply_above_64_kib_is_read() {
     let server = start(Flavour::Redis62, &[]);
     let mut client = server.client().unwrap();
@@ -130,7 +130,7 @@ fn an_info_reply_above_64_kib_is_read() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2"]
+#[ignore = "needs redis-6.2"]
 fn a_server_that_replicates_whole_scripts_is_accepted() {
     let server = start(Flavour::Redis62, &["--lua-replicate-commands", "no"]);
     let found = Found::on(&[server.url()], &[]);
@@ -177,7 +177,7 @@ pub fn assert_reason_everywhere(url: &str, args: &[&str], reason: &str) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn missing_needless_and_wrong_passwords_are_distinguished() {
     let (open, locked) = (start(Flavour::Redis70, &[]), start(Flavour::Redis70, &["--requirepass", "right"]));
     let directory = TempDir::new();
@@ -207,7 +207,7 @@ fn an_error_of_a_fake_that_repeats_the_password_is_not_shown() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_command_that_is_unknown_is_named_everywhere() {
     let directory = TempDir::new();
     let file = directory.write("password", "password");
@@ -222,7 +222,7 @@ fn a_command_that_is_unknown_is_named_everywhere() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_damaged_password_file_is_not_blamed_on_the_server() {
     let server = start(Flavour::Redis70, &["--requirepass", "right"]);
     let mut client = server.client().unwrap();
@@ -247,7 +247,7 @@ fn a_damaged_password_file_is_not_blamed_on_the_server() {
 
 /// With a lower and lower limit of open files, a healthy server is never reported as unreachable.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn too_many_open_files_are_not_blamed_on_the_server() {
     let server = start(Flavour::Redis70, &[]);
     let reported = (8..32).filter(|limit| {

@@ -15,7 +15,7 @@ use test_support::{
 const LIMIT: Duration = Duration::from_secs(120);
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_demo_shows_an_election_and_leaves_nothing_behind() {
     let _ports = DemoPorts::claim();
     let output = run("demo", demo(&[]), LIMIT);
@@ -71,7 +71,7 @@ fn the_demo_requires_nothing_and_answers_in_json() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_demo_leaves_no_key_on_given_nodes_and_shows_no_secret() {
     let _ports = DemoPorts::claim();
     let servers = Servers::start(3);
@@ -96,7 +96,7 @@ fn the_demo_leaves_no_key_on_given_nodes_and_shows_no_secret() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_demo_reports_why_nodes_cannot_form_a_quorum() {
     let servers = Servers::start(1);
     let reachable = servers[0].url();
@@ -136,7 +136,7 @@ fn path_with_server(directory: &TempDir, script: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_demo_starts_its_servers_although_the_locale_is_not_installed() {
     let _ports = DemoPorts::claim();
     let directory = TempDir::new();
@@ -152,7 +152,7 @@ fn the_demo_starts_its_servers_although_the_locale_is_not_installed() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_demo_starts_again_if_a_port_was_taken_but_not_for_ever() {
     let _ports = DemoPorts::claim();
     let other = Servers::start(1);
@@ -181,7 +181,7 @@ fn the_demo_starts_again_if_a_port_was_taken_but_not_for_ever() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_demo_leaves_nothing_behind_after_any_signal() {
     let _ports = DemoPorts::claim();
     // Ctrl-C, a termination request, a closed terminal, a panic, and a signal that cannot be handled.
@@ -202,7 +202,7 @@ fn the_demo_leaves_nothing_behind_after_any_signal() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_demo_says_why_the_lock_has_moved_unasked() {
     let _ports = DemoPorts::claim();
     let process = Process::start("demo", demo(&[]));

@@ -125,7 +125,7 @@ fn healthy() -> Vec<(Server, String)> {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn three_healthy_nodes_have_no_findings() {
     let nodes = healthy();
     let urls: Vec<&String> = nodes.iter().map(|(_, url)| url).collect();
@@ -157,7 +157,7 @@ fn three_healthy_nodes_have_no_findings() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn doctor_writes_nothing_and_publishes_nothing() {
     let server = server(&[]);
     server.cli(&["SET", LOCK, "another-client", "PX", "60000"]);
@@ -186,7 +186,7 @@ fn doctor_writes_nothing_and_publishes_nothing() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_redis_replica_is_rejected_and_shares_its_data_with_its_primary() {
     let (primary, replica, other) = (server(&[]), server(&[]), server(&[]));
     replica.cli(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
@@ -211,7 +211,7 @@ fn a_redis_replica_is_rejected_and_shares_its_data_with_its_primary() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn one_server_at_two_addresses_has_one_vote() {
     let (one, two) = (server(&["--bind", "127.0.0.1", "127.0.0.2"]), server(&[]));
     let again = format!("127.0.0.2:{}", one.port());
@@ -222,7 +222,7 @@ fn one_server_at_two_addresses_has_one_vote() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_cluster_shard_is_rejected_unless_it_has_all_slots() {
     let nodes: Vec<Server> = (0..2).map(|_| server(&["--cluster-enabled", "yes"])).collect();
     nodes[0].cli(&["CLUSTER", "ADDSLOTSRANGE", "0", "8191"]);
@@ -251,7 +251,7 @@ fn a_cluster_shard_is_rejected_unless_it_has_all_slots() {
 
 /// Reported against another project: <https://github.com/redisson/redisson/issues/2225>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn renamed_commands_are_reported_and_config_is_not_needed() {
     let without = |command: &str| server(&["--rename-command", command, ""]);
     let (config, eval, info) = (without("CONFIG"), without("EVAL"), without("INFO"));
@@ -262,7 +262,7 @@ fn renamed_commands_are_reported_and_config_is_not_needed() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_minority_without_eval_is_tolerated_and_a_majority_fails_the_startup() {
     let without = || server(&["--rename-command", "EVAL", "", "--rename-command", "EVALSHA", ""]);
     let (first, second) = (without(), without());
@@ -283,7 +283,7 @@ fn a_minority_without_eval_is_tolerated_and_a_majority_fails_the_startup() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_foreign_key_is_reported_with_its_type() {
     let (hash, text, state) = (server(&[]), server(&[]), server(&[]));
     hash.cli(&["HSET", LOCK, "f", "v"]);
@@ -302,7 +302,7 @@ fn a_foreign_key_is_reported_with_its_type() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_unreadable_token_and_a_newer_state_are_rejected() {
     let (token, large, newer) = (server(&[]), server(&[]), server(&[]));
     token.cli(&["HSET", STATE, "token", "1e15", "v", "1"]);
@@ -318,7 +318,7 @@ fn an_unreadable_token_and_a_newer_state_are_rejected() {
 /// On each kind of server, every missing ACL permission is named, and the printed command grants exactly what is
 /// needed.
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_missing_permission_is_named_and_the_printed_command_grants_it() {
     const PERMISSIONS: [&str; 8] = ["eval", "get", "set", "del", "pexpire", "pttl", "hmget", "hset"];
     for flavour in Flavour::ALL {
@@ -379,7 +379,7 @@ fn a_missing_permission_is_named_and_the_printed_command_grants_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_user_without_publish_is_warned_about() {
     let server = server(&[]);
     server.cli(&["ACL", "SETUSER", "app", "reset", "on", "nopass", "~*", "&*", "+@all", "-publish"]);
@@ -388,7 +388,7 @@ fn a_user_without_publish_is_warned_about() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn eviction_full_memory_and_a_common_host_are_warned_about() {
     let evicts = server(&["--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru"]);
     let full = server(&["--maxmemory", "1mb"]);
@@ -405,7 +405,7 @@ fn eviction_full_memory_and_a_common_host_are_warned_about() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_even_number_of_nodes_and_too_few_are_warned_about() {
     let servers: Vec<Server> = (0..4).map(|_| server(&[])).collect();
     let urls: Vec<String> = servers.iter().map(Server::url).collect();
@@ -423,7 +423,7 @@ fn an_even_number_of_nodes_and_too_few_are_warned_about() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_quarantine_is_reported_with_the_time_left() {
     let server = server(&[]);
     let url = [server.url()];
@@ -445,7 +445,7 @@ fn a_quarantine_is_reported_with_the_time_left() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_holder_with_another_list_or_ttl_is_reported_and_a_short_quarantine_rejected() {
     let servers: Vec<Server> = (0..3).map(|_| server(&[])).collect();
     let urls: Vec<String> = servers.iter().map(Server::url).collect();
@@ -476,7 +476,7 @@ fn a_holder_with_another_list_or_ttl_is_reported_and_a_short_quarantine_rejected
 
 /// `doctor --next` accepts a node list only if it adds or removes at most one node (rule 23).
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_planned_list_is_safe_if_it_differs_by_one_node() {
     let servers: Vec<Server> = (0..3).map(|_| server(&[])).collect();
     let urls: Vec<String> = servers.iter().map(Server::url).collect();
@@ -504,7 +504,7 @@ fn a_planned_list_is_safe_if_it_differs_by_one_node() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn nodes_that_do_not_answer_are_reported_with_a_fix() {
     let (intact, locked, hung, gone) = (server(&[]), server(&[]), server(&[]), server(&[]));
     let gone_url = gone.url();
@@ -546,7 +546,7 @@ fn a_wrong_scheme_and_a_wrong_certificate_are_reported_in_one_line() {
 
 /// Reported against another project: <https://github.com/StackExchange/StackExchange.Redis/issues/2287>
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn valid_certificates_work_and_invalid_ones_are_reported_with_reason_and_node() {
     const DNS: &str = "subjectAltName=DNS:localhost\n";
     const IP: &str = "subjectAltName=IP:127.0.0.1\n";
@@ -585,7 +585,7 @@ fn valid_certificates_work_and_invalid_ones_are_reported_with_reason_and_node() 
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn no_page_ever_shows_a_password() {
     const SECRET: &str = "S3cr3tT0ken/%";
     const ENCODED: &str = "S3cr3tT0ken%2F%25";

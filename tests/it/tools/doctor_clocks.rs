@@ -22,7 +22,7 @@ fn servers_with_clock(clock: &ShiftedClock) -> (Vec<Server>, Vec<String>) {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_wrong_clock_is_measured_and_reported() {
     let clock = ShiftedClock::new(0, 0);
     let (servers, urls) = servers_with_clock(&clock);
@@ -53,7 +53,7 @@ fn a_wrong_clock_is_measured_and_reported() {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_clock_that_is_2_percent_fast_is_measured_and_warned_about() {
     let clock = ShiftedClock::new(-250_000, 20_000);
     let (servers, urls) = servers_with_clock(&clock);
@@ -74,7 +74,7 @@ fn a_clock_that_is_2_percent_fast_is_measured_and_warned_about() {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_clock_that_steps_during_the_measurement_is_reported() {
     let clock = ShiftedClock::new(0, 0);
     let (servers, urls) = servers_with_clock(&clock);
@@ -123,7 +123,7 @@ fn assert_only_warns(report: &Json) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_measurement_ends_on_time_over_a_slow_link() {
     let server = server(&[]);
     let link = Proxy::start(&server.address());
@@ -138,7 +138,7 @@ fn the_measurement_ends_on_time_over_a_slow_link() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_late_reply_is_a_warning_and_the_measurement_continues() {
     let server = server(&[]);
     let link = Proxy::start(&server.address());
@@ -156,7 +156,7 @@ fn a_late_reply_is_a_warning_and_the_measurement_continues() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_lost_request_is_a_warning_if_a_new_connection_works() {
     let server = server(&[]);
     let link = Proxy::start(&server.address());
@@ -171,7 +171,7 @@ fn a_lost_request_is_a_warning_if_a_new_connection_works() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_node_that_stops_answering_during_the_measurement_is_an_error() {
     let server = server(&[]);
     let link = Proxy::start(&server.address());

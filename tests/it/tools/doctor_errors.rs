@@ -26,7 +26,7 @@ fn assert_rejected(server: &Server, kind: &str, words: &str, remedy: &str) {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_server_whose_connections_are_all_taken_is_rejected() {
     for server in one_of_each(&[]) {
         let mut held = server.client().unwrap();
@@ -39,7 +39,7 @@ fn a_server_whose_connections_are_all_taken_is_rejected() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_server_that_stops_writes_after_a_failed_save_is_rejected() {
     for server in one_of_each(&["--stop-writes-on-bgsave-error", "yes", "--dbfilename", "in-the-way"]) {
         // The server renames a finished snapshot to this name, which fails.
@@ -56,7 +56,7 @@ fn a_server_that_stops_writes_after_a_failed_save_is_rejected() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_server_that_runs_a_script_for_too_long_is_rejected() {
     for server in one_of_each(&["--lua-time-limit", "20"]) {
         let mut busy = server.client().unwrap();
@@ -70,7 +70,7 @@ fn a_server_that_runs_a_script_for_too_long_is_rejected() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_redis_replica_without_its_primary_is_reported_as_masterdown_and_readonly() {
     for server in one_of_each(&["--replica-serve-stale-data", "no"]) {
         // There is no server on port 1.
@@ -82,7 +82,7 @@ fn a_redis_replica_without_its_primary_is_reported_as_masterdown_and_readonly() 
 
 /// A cluster of one shard is accepted, until the lock's slot migrates to another shard.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_slot_that_migrates_is_rejected() {
     let nodes: Vec<Server> = (0..2).map(|_| server(&["--cluster-enabled", "yes"])).collect();
     nodes[0].cli(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]);
@@ -107,7 +107,7 @@ fn a_slot_that_migrates_is_rejected() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_default_check_is_short_and_reports_whether_a_quorum_is_left() {
     let mut servers = Servers::start(3);
     let urls = servers.urls();
@@ -122,7 +122,7 @@ fn the_default_check_is_short_and_reports_whether_a_quorum_is_left() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn names_in_a_suggested_command_are_shell_quoted() {
     let server = server(&[]);
     let name = r#"a';echo$IFS"b"\'`echo`$(echo)"#;

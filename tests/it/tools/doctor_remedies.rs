@@ -24,7 +24,7 @@ fn remedy(finding: &Json) -> &str {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_address_that_may_fail_over_is_said_to_allow_two_leaders() {
     let primary = server(&[]);
     let _replica = attach_replica(&primary, 1);
@@ -39,7 +39,7 @@ fn an_address_that_may_fail_over_is_said_to_allow_two_leaders() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn min_replicas_to_write_is_advised_only_for_two_redis_replicas_and_with_its_cost() {
     let primary = server(&[]);
     let _first = attach_replica(&primary, 1);
@@ -53,7 +53,7 @@ fn min_replicas_to_write_is_advised_only_for_two_redis_replicas_and_with_its_cos
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_timeout_names_the_flag_that_has_caused_it() {
     let server = server(&[]);
     let slow = Proxy::start(&server.address());

@@ -42,7 +42,7 @@ fn reason_everywhere(servers: &[Server], timing: [&str; 4], parts: &[&str]) -> S
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_key_without_an_expiry_is_the_reason_everywhere() {
     let servers = Servers::start(3);
     for server in &servers[..2] {
@@ -53,7 +53,7 @@ fn a_key_without_an_expiry_is_the_reason_everywhere() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn another_client_that_holds_the_lock_is_the_reason_everywhere() {
     let servers = Servers::start(3);
     for server in servers.iter() {
@@ -65,7 +65,7 @@ fn another_client_that_holds_the_lock_is_the_reason_everywhere() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn nodes_that_reject_writes_are_the_reason_everywhere() {
     let servers = Servers::start(3);
     for server in servers.iter() {
@@ -77,7 +77,7 @@ fn nodes_that_reject_writes_are_the_reason_everywhere() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_node_that_is_down_and_one_that_is_held_are_the_reason_everywhere() {
     let mut servers = Servers::start(3);
     // The nodes must know the lock already, or their quarantine would be the reason.
@@ -95,7 +95,7 @@ fn a_node_that_is_down_and_one_that_is_held_are_the_reason_everywhere() {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn clocks_that_differ_are_the_reason_everywhere() {
     let clocks = [0, 100, 200].map(|seconds| ShiftedClock::new(seconds * 1_000_000, 0));
     let servers = clocks.each_ref().map(|clock| Server::start(Flavour::Redis70, ServerOptions::new().clock(clock)));
@@ -107,7 +107,7 @@ fn clocks_that_differ_are_the_reason_everywhere() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_mistyped_lock_is_reported_as_unused_and_a_new_one_as_in_quarantine() {
     let servers = Servers::start(3);
     let replica = ReplicaOptions::new(LOCK, "a", &servers.urls()).args(["--ttl=1m"]).start();
@@ -128,7 +128,7 @@ fn a_mistyped_lock_is_reported_as_unused_and_a_new_one_as_in_quarantine() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn wait_gives_a_replica_time_to_start_before_it_doubts_the_name() {
     let servers = Servers::start(1);
     for (timeout, doubts) in [("1s", false), ("6s", true)] {

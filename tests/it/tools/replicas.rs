@@ -51,7 +51,7 @@ fn wait_for_subscribers(servers: &Servers, count: usize) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn each_replica_is_listed_with_its_role_settings_and_reason_for_not_campaigning() {
     let servers = Servers::start(3);
     let urls = servers.urls();
@@ -101,7 +101,7 @@ fn each_replica_is_listed_with_its_role_settings_and_reason_for_not_campaigning(
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_hundred_replicas_answer_once_each_and_send_nothing_at_rest() {
     let servers = Servers::start(3);
     let urls = servers.urls();
@@ -129,7 +129,7 @@ fn a_hundred_replicas_answer_once_each_and_send_nothing_at_rest() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn no_replica_is_asked_if_more_than_150_processes_would_answer() {
     let servers = Servers::start(1);
     let mut subscribers: Vec<Client> = (0..151).map(|_| Client::tcp(&servers[0].address(), SOON).unwrap()).collect();
@@ -144,7 +144,7 @@ fn no_replica_is_asked_if_more_than_150_processes_would_answer() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_list_is_complete_while_any_redis_node_answers() {
     let mut servers = Servers::start(3);
     let urls = servers.urls();
@@ -173,7 +173,7 @@ fn the_list_is_complete_while_any_redis_node_answers() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_frozen_replica_is_counted_and_no_replica_is_an_empty_list() {
     let servers = Servers::start(3);
     let urls = servers.urls();
@@ -186,7 +186,7 @@ fn a_frozen_replica_is_counted_and_no_replica_is_an_empty_list() {
 }
 
 #[test]
-#[ignore = "needs an earlier release"]
+#[ignore = "needs release"]
 fn a_standby_of_the_last_release_is_listed_and_does_not_take_the_messages_for_a_release() {
     let servers = Servers::start(3);
     let urls = servers.urls();
@@ -203,7 +203,7 @@ fn a_standby_of_the_last_release_is_listed_and_does_not_take_the_messages_for_a_
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_electors_of_a_rust_program_are_listed_by_concurrent_commands() {
     let servers = Servers::start(3);
     let urls = servers.urls();
@@ -221,7 +221,7 @@ fn the_electors_of_a_rust_program_are_listed_by_concurrent_commands() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn the_acl_of_an_election_is_enough_and_a_missing_permission_is_named() {
     for flavour in Flavour::ALL {
         let servers = Servers::of(flavour, 1);

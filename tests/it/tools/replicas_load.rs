@@ -32,7 +32,7 @@ fn wait_for_answer(subscriber: &mut Client, prefix: &str) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn answers_open_no_connection() {
     let servers = Servers::start(1);
     let _replica = ReplicaOptions::new(LOCK, "a", &servers.urls()).start();
@@ -52,7 +52,7 @@ fn answers_open_no_connection() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn lists_are_answered_in_turn_at_a_limited_rate_and_do_not_hold_up_a_roll_call() {
     let servers = Servers::start(1);
     let _replica = ReplicaOptions::new(LOCK, "a", &servers.urls()).start();

@@ -35,7 +35,7 @@ fn json<S: AsRef<str>>(nodes: &[S], args: &[&str]) -> Json {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn status_shows_the_leader_and_the_state_of_each_node() {
     let mut servers = Servers::start(3);
     let urls = servers.urls();
@@ -87,7 +87,7 @@ fn status_shows_the_leader_and_the_state_of_each_node() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn watch_prints_one_json_object_per_line() {
     let servers = Servers::start(1);
     let urls = servers.urls();
@@ -109,7 +109,7 @@ fn watch_prints_one_json_object_per_line() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn another_client_is_shown_as_holder_without_its_value() {
     let servers = Servers::start(3);
     for server in servers.iter() {
@@ -129,7 +129,7 @@ fn another_client_is_shown_as_holder_without_its_value() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn wait_ends_with_a_leader_a_quorum_or_the_timeout() {
     let mut servers = Servers::start(3);
     let urls = servers.urls();
@@ -159,7 +159,7 @@ fn wait_ends_with_a_leader_a_quorum_or_the_timeout() {
 
 /// The test writes the state itself, because a real leader refills the third node too quickly for a slow test.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_free_node_is_healthy_only_while_the_leader_is_new() {
     let servers = Servers::start(3);
     let urls = servers.urls();
@@ -184,7 +184,7 @@ fn a_free_node_is_healthy_only_while_the_leader_is_new() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn latencies_in_json_are_rounded() {
     let servers = Servers::start(3);
     // Without rounding, about one number in four has too many digits.
@@ -197,7 +197,7 @@ fn latencies_in_json_are_rounded() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_lock_can_be_positional_and_output_has_a_short_flag() {
     let servers = Servers::start(1);
     for (name, flag) in [("status", "--control=off"), ("wait", "--timeout=0s"), ("doctor", "--for=0s")] {
@@ -211,7 +211,7 @@ fn the_lock_can_be_positional_and_output_has_a_short_flag() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn status_reports_a_timeout_only_if_one_round_trip_exceeds_the_node_timeout() {
     let servers = Servers::start(1);
     let link = Proxy::start(&servers[0].address());

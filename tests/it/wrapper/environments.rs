@@ -384,7 +384,7 @@ impl Image {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs base-image, root"]
 fn the_documented_image_runs_the_job_in_one_of_its_containers_as_root() {
     let (nodes, job) = (Nodes::start(None), Job::new());
     let image = Image::build(&job);

@@ -11,7 +11,7 @@ use test_support::{
 };
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_child_is_dead_before_the_next_attempt_begins() {
     let nodes = Servers::start(3);
     let proxies: Vec<Proxy> = nodes.iter().map(|node| Proxy::start(&node.address())).collect();
@@ -70,7 +70,7 @@ fn the_child_is_dead_before_the_next_attempt_begins() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_loss_during_a_pause_replaces_the_child() {
     let nodes = Servers::start(3);
     let witness = Witness::new();
@@ -107,7 +107,7 @@ fn a_loss_during_a_pause_replaces_the_child() {
 
 /// The remaining risk: all processes are stopped at once, as on a suspended host, and resume together.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_frozen_process_tree_writes_at_most_one_late_line() {
     let nodes = Servers::start(1);
     let mut late = Vec::new();
@@ -195,7 +195,7 @@ fn shutdown_keeps_its_bound_when_everything_hangs_as_root() {
 }
 
 #[test]
-#[ignore = "needs a build with mutants"]
+#[ignore = "needs mutants"]
 fn a_panic_kills_the_child_first() {
     let nodes = Servers::start(1);
     let witness = Witness::new();
@@ -220,7 +220,7 @@ fn a_panic_kills_the_child_first() {
 
 /// This includes the start of the child, the pause between two children, and the step-down.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn sigterm_at_any_moment_exits_with_0_and_leaves_nothing_behind() {
     let nodes = Servers::start(1);
     let runs = scale().pick(24, 1000);
@@ -272,7 +272,7 @@ fn sigterm_at_any_moment_exits_with_0_and_leaves_nothing_behind() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_wrapper_starts_its_child_even_if_the_binary_was_deleted() {
     let nodes = Servers::start(1);
     let (directory, witness) = (TempDir::new(), Witness::new());

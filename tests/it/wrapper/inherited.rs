@@ -44,7 +44,7 @@ fn command_line(nodes: &Servers, lock: &str, child: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_child_under_nohup_outlives_its_terminal() {
     let (nodes, witness) = (Servers::start(1), Witness::new());
     let shell = Shell::start();
@@ -71,7 +71,7 @@ fn a_child_under_nohup_outlives_its_terminal() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_child_inherits_signals_limits_umask_and_files_of_its_wrapper() {
     let (nodes, directory) = (Servers::start(1), TempDir::new());
     let setup = "trap '' HUP INT USR1 TSTP; umask 027; ulimit -Sn 200; ulimit -Sc 0; exec 7</dev/null; \
@@ -95,7 +95,7 @@ fn a_child_inherits_signals_limits_umask_and_files_of_its_wrapper() {
 
 /// Ctrl-Z, `fg` and Ctrl-C in a terminal.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn ctrl_z_releases_the_lock_and_returns_to_the_prompt() {
     let nodes = Servers::start(1);
     std::thread::scope(|scope| {
@@ -132,7 +132,7 @@ fn ctrl_z_releases_the_lock_and_returns_to_the_prompt() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_child_that_asks_for_a_password_gets_the_terminal() {
     let (nodes, shell) = (Servers::start(1), Shell::start());
     let child = "--on-exit restart -- sh -c 'stty -echo; echo asks $((1 + 1)); read word; stty echo; echo got $word; read more'";
@@ -155,7 +155,7 @@ fn a_child_that_asks_for_a_password_gets_the_terminal() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn hup_stops_a_standby_only_after_its_terminal_hung_up() {
     let (nodes, shell) = (Servers::start(1), Shell::start());
     nodes[0].cli(&["SET", "hangup", "foreign", "EX", "600"]);

@@ -76,7 +76,7 @@ fn fail_one_by_one(nodes: &mut Servers, is_over: &AtomicBool) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn one_of_five_replicas_runs_the_job_while_nodes_fail() {
     let mut nodes = Servers::start(3);
     let (urls, is_over) = (nodes.urls(), AtomicBool::new(false));
@@ -99,7 +99,7 @@ fn one_of_five_replicas_runs_the_job_while_nodes_fail() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_next_start_reruns_the_job_if_the_replica_that_keeps_the_lock_is_killed() {
     let (nodes, directory) = (Servers::start(3), TempDir::new());
     let (urls, file) = (nodes.urls(), directory.join("runs"));
@@ -114,7 +114,7 @@ fn the_next_start_reruns_the_job_if_the_replica_that_keeps_the_lock_is_killed() 
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_failed_job_is_retried_by_the_next_start_unless_keep_after_is_any() {
     let (nodes, directory) = (Servers::start(3), TempDir::new());
     let (urls, file) = (nodes.urls(), directory.join("runs"));
@@ -128,7 +128,7 @@ fn a_failed_job_is_retried_by_the_next_start_unless_keep_after_is_any() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn without_a_quorum_a_replica_waits_instead_of_skipping_the_job() {
     let (mut nodes, directory) = (Servers::start(3), TempDir::new());
     let file = directory.join("runs");
@@ -143,7 +143,7 @@ fn without_a_quorum_a_replica_waits_instead_of_skipping_the_job() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_job_gives_up_on_nodes_that_stay_unavailable() {
     let mut nodes = Servers::start(1);
     nodes[0].kill();
@@ -154,7 +154,7 @@ fn a_job_gives_up_on_nodes_that_stay_unavailable() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_job_does_not_mistake_its_own_old_lock_for_another_holder() {
     let nodes = Servers::start(1);
     let proxy = Proxy::start(&nodes[0].address());
@@ -170,7 +170,7 @@ fn a_job_does_not_mistake_its_own_old_lock_for_another_holder() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_outage_does_not_count_as_waiting_for_another_holder() {
     let nodes = Servers::start(1);
     let proxy = Proxy::start(&nodes[0].address());
@@ -188,7 +188,7 @@ fn an_outage_does_not_count_as_waiting_for_another_holder() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_job_that_runs_elsewhere_gives_cron_nothing_to_mail() {
     let nodes = Servers::start(3);
     let keeper = start("quiet", "a", &nodes.urls(), &["--keep-for", "10m"], "true");

@@ -25,7 +25,7 @@ fn start_pair(timers: Timers, nodes: &Servers) -> [Replica; 2] {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root, strace"]
 fn a_standby_leads_within_two_ttls_even_during_a_step_down_with_strace_as_root() {
     for is_stepping_down in [false, true] {
         with_timers_from(2000, |timers| {
@@ -49,7 +49,7 @@ fn a_standby_leads_within_two_ttls_even_during_a_step_down_with_strace_as_root()
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root, strace"]
 fn a_blocked_standby_campaigns_only_when_it_runs_again_with_strace_as_root() {
     with_timers_from(2000, |timers| {
         let nodes = Servers::start(3);
@@ -65,7 +65,7 @@ fn a_blocked_standby_campaigns_only_when_it_runs_again_with_strace_as_root() {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root, strace"]
 fn a_stall_of_half_a_ttl_costs_no_leadership_with_strace_as_root() {
     with_timers_from(8000, |timers| {
         let nodes = Servers::start(3);

@@ -70,7 +70,7 @@ impl Scene {
 
 /// Reported against another project: <https://github.com/multikernel/sandlock/issues/238>
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_wrapper_that_is_killed_leaves_nothing_behind() {
     let nodes = Servers::start(1);
     std::thread::scope(|scope| {
@@ -94,7 +94,7 @@ fn a_wrapper_that_is_killed_leaves_nothing_behind() {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_wrapper_that_is_stopped_does_not_keep_its_child_alive() {
     let nodes = Servers::start(1);
     std::thread::scope(|scope| {
@@ -125,7 +125,7 @@ fn a_wrapper_that_is_stopped_does_not_keep_its_child_alive() {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_watchdog_that_is_killed_or_stopped_is_replaced_by_the_wrapper() {
     let nodes = Servers::start(1);
     std::thread::scope(|scope| {
@@ -165,7 +165,7 @@ fn a_watchdog_that_is_killed_or_stopped_is_replaced_by_the_wrapper() {
 
 /// Reported against another project: <https://github.com/hashicorp/consul/issues/9788>
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_child_that_ignores_its_signal_is_dead_before_another_may_lead() {
     let nodes = Servers::start(3);
     std::thread::scope(|scope| {
@@ -202,7 +202,7 @@ fn a_child_that_ignores_its_signal_is_dead_before_another_may_lead() {
 
 /// Reported against another project: <https://github.com/hashicorp/consul/issues/2489>
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn no_signal_orphans_the_child() {
     const SIGNALS: [(&str, Signal); 9] = [
         ("TERM", Signal::TERM),
@@ -240,7 +240,7 @@ fn no_signal_orphans_the_child() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_terminal_that_is_closed_ends_the_child() {
     let nodes = Servers::start(1);
     let witness = Witness::new();
@@ -265,7 +265,7 @@ fn a_terminal_that_is_closed_ends_the_child() {
 
 /// Reported against another project: <https://github.com/ghostty-org/ghostty/pull/1168>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_loss_during_the_start_of_the_child_kills_no_other_process() {
     let runs = test_support::scale().pick(20, 1000);
     let nodes = Servers::start(1);
@@ -352,7 +352,7 @@ fn as_pid_1_the_wrapper_reaps_and_kills_orphans_as_root() {
 
 /// Reported against another project: <https://github.com/F1bonacc1/process-compose/issues/520>
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_child_that_ignores_termination_signals_is_killed_with_its_group() {
     let nodes = Servers::start(1);
     let name = "child that ignores signals";
@@ -370,7 +370,7 @@ fn a_child_that_ignores_termination_signals_is_killed_with_its_group() {
 
 /// Reported against another project: <https://github.com/Yelp/dumb-init/issues/80>
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn background_processes_of_an_exited_child_are_killed_and_reported() {
     let nodes = Servers::start(1);
     for form in ["& exit 0", "& true"] {
@@ -393,7 +393,7 @@ fn background_processes_of_an_exited_child_are_killed_and_reported() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_child_that_fails_at_once_makes_no_hot_loop() {
     let nodes = Servers::start(1);
     let options = ReplicaOptions::new("hot-loop", "a", &nodes.urls()).args(SETTINGS).args(["--on-exit", "release"]);

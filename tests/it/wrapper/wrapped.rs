@@ -89,7 +89,7 @@ const TABLE: [Row; 24] = [
 ];
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn exit_codes_and_signals_match_the_table() {
     let nodes = Servers::start(1);
     std::thread::scope(|scope| {
@@ -120,7 +120,7 @@ fn exit_codes_and_signals_match_the_table() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_command_that_cannot_run_is_rejected_before_any_campaign() {
     let nodes = Servers::start(1);
     let directory = TempDir::new();
@@ -162,7 +162,7 @@ fn a_command_that_cannot_run_is_rejected_before_any_campaign() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_long_command_line_reaches_the_child() {
     let (nodes, word) = (Servers::start(1), "x".repeat(100_000));
     let script = "test $# = 5 && test ${#5} = 100000";
@@ -193,7 +193,7 @@ fn invalid_values_are_rejected_with_the_name_of_the_flag() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_child_and_its_watchdog_get_five_redleader_env_vars_and_no_secret() {
     const SECRET: &str = "S3cr3tT0ken";
     let node = Server::start(Flavour::Redis70, ServerOptions::new().password(SECRET));
@@ -253,7 +253,7 @@ fn a_child_and_its_watchdog_get_five_redleader_env_vars_and_no_secret() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_child_starts_with_default_signals_in_its_own_process_group() {
     let nodes = Servers::start(1);
     let directory = TempDir::new();
@@ -272,7 +272,7 @@ fn a_child_starts_with_default_signals_in_its_own_process_group() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn on_exit_restart_keeps_the_lock_and_doubles_its_pauses() {
     let nodes = Servers::start(1);
     let replica = sh(options(&nodes, "job-restart").args(["--on-exit", "restart"]), "sleep 0.05; exit 7").start();
@@ -288,7 +288,7 @@ fn on_exit_restart_keeps_the_lock_and_doubles_its_pauses() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn on_exit_release_lets_another_replica_lead() {
     let nodes = Servers::start(1);
     let args = ["--on-exit", "release"];
@@ -304,7 +304,7 @@ fn on_exit_release_lets_another_replica_lead() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn on_lost_exit_ends_with_75_after_the_child_and_on_lost_signal_sends_that_signal() {
     let mut nodes = Servers::start(1);
     let directory = TempDir::new();
@@ -328,7 +328,7 @@ fn on_lost_exit_ends_with_75_after_the_child_and_on_lost_signal_sends_that_signa
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn on_lost_stop_restarts_the_child_after_the_next_election() {
     let mut nodes = Servers::start(1);
     let replica = sh(options(&nodes, "job-lost-stop"), "exec sleep 60").start();
@@ -355,7 +355,7 @@ fn log(directory: &TempDir) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn hooks_run_before_and_after_the_child_and_also_without_one() {
     let nodes = Servers::start(1);
     for (lock, has_child) in [("job-hooks", true), ("job-hooks-sidecar", false)] {
@@ -391,7 +391,7 @@ fn hooks_run_before_and_after_the_child_and_also_without_one() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_hook_that_fails_or_hangs_costs_the_leadership_before_a_child_starts() {
     with_timers(|timers| {
         let nodes = Servers::start(1);
@@ -421,7 +421,7 @@ fn a_hook_that_fails_or_hangs_costs_the_leadership_before_a_child_starts() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_hook_after_a_loss_is_killed_before_the_deadline() {
     let mut nodes = Servers::start(1);
     let directory = TempDir::new();
@@ -450,7 +450,7 @@ fn the_hook_after_a_loss_is_killed_before_the_deadline() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_hook_before_cmd_may_outlast_the_ttl_and_a_step_down_interrupts_it() {
     let nodes = Servers::start(1);
     let start = |lock, hook| sh(options(&nodes, lock).args(["--on-elected", hook]), "exit 3").start();
@@ -470,7 +470,7 @@ fn the_hook_before_cmd_may_outlast_the_ttl_and_a_step_down_interrupts_it() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_hook_that_outlasts_its_default_timeout_gets_a_warning_with_the_flag() {
     const ELECTED: &str = "--on-elected failed: stepping down";
     let nodes = Servers::start(1);

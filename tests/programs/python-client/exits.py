@@ -96,7 +96,7 @@ threading.Thread(target=serve).start()
         self.assert_prints(POOLED_TASK + code, "served\ncancelled: True\n")
 
     def test_a_job_that_outlives_its_task_keeps_the_promise_until_the_process_ends(self):
-        """The guide of 0.16.0 has a scheduler whose task only pauses it."""
+        """This is the case of a scheduler whose task only pauses it."""
         proxy = self.start_proxy()
         result = self.run_python("""
 import threading, time

@@ -39,17 +39,12 @@ class Job:
         self.name = name
         self.random = random.Random(f"{arguments.seed} {name}") if arguments.seed else None
 
-        # The client of 0.16.0 has neither keyword.
-        self.options: dict[str, Any] = {}
-        if is_fast:
-            self.options["fast_handover"] = True
-        if arguments.stalls_after:
-            self.options["stalls_after"] = arguments.stalls_after
+        self.options: dict[str, Any] = {"fast_handover": is_fast, "stalls_after": arguments.stalls_after}
 
     def leader_token(self) -> None:
         seconds = 0.5 if self.random else 2
         while not stop.wait(UNIT):
-            if token := client.leader_token(self.name, seconds=seconds, **self.options):
+            if token := client.leader_token(self.name, seconds=seconds, stalls_after=arguments.stalls_after):
                 work_until(Execution(self.name, token), time.monotonic() + seconds)
                 # The promise of a check outlasts a task's stop, so constant checks would hide an early withdrawal.
                 stop.wait(self.random.uniform(0, 5) if self.random else 0)

@@ -10,7 +10,6 @@
 
 redleader.dev/mode: {{ include "redleader.internal.mode" . | quote }}
 redleader.dev/stages: {{ join "," $stages.last | quote }}
-redleader.dev/nodes: {{ $nodes | quote }}
   {{- with $previousNodes }}
 redleader.dev/nodes-before: {{ . | quote }}
   {{- end }}

@@ -147,7 +147,7 @@ pub fn find_slow_election() -> Option<String> {
 }
 
 #[test]
-#[ignore = "takes minutes without optimisation"]
+#[ignore = "slow"]
 fn a_free_lock_is_acquired_quickly_under_contention() {
     for free in [Free::Released, Free::Expired] {
         for (candidates, nodes) in [(2, 3), (5, 3), (5, 5), (10, 4), (10, 5)] {

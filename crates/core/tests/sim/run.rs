@@ -220,7 +220,7 @@ const MUTANT_SEEDS: u64 = 12_000;
 const MUTANT_FAILURES: usize = 1;
 
 #[test]
-#[cfg_attr(not(redleader_mutants), ignore = "needs a core with mutants")]
+#[cfg_attr(not(redleader_mutants), ignore = "needs mutants")]
 fn mutants_are_found() {
     let bugs: Vec<Mutant> = Mutant::ALL.iter().copied().filter(|mutant| !Mutant::LIMITS.contains(mutant)).collect();
     report_mutants("mutant", &bugs);

@@ -87,7 +87,7 @@ impl Replica {
 }
 
 fn standby(identity: &str, priority: &str, revision: &str) -> ReplicaInfo {
-    let row = format!("{identity}\tstandby\t{priority}\t\t0.16.0\t1\t\t\t\t\t\t\ttrue\t{revision}\t\t\tfalse\t\t");
+    let row = format!("{identity}\tstandby\t{priority}\t\t0.17.0\t1\t\t\t\t\t\t\ttrue\t{revision}\t\t\tfalse\t\t");
     ReplicaInfo::parse(&row).unwrap()
 }
 

@@ -244,7 +244,7 @@ impl Finding {
     pub(super) fn at(node: &str, problem: Problem, what: impl Into<String>) -> Self {
         let what = what.into();
         // A connection error starts with the address, which often repeats the node's name.
-        let what = what.strip_prefix(&format!("{node}: ")).unwrap_or(&what);
+        let what = what.trim_prefix(&format!("{node}: "));
         Self { nodes: vec![node.to_owned()], ..Self::of_all(problem, what) }
     }
 

@@ -44,7 +44,7 @@ pub(super) fn key(value: Value) -> Option<String> {
 }
 
 fn unsigned(text: &str) -> &str {
-    text.strip_prefix(['+', '-']).unwrap_or(text)
+    text.trim_prefix(['+', '-'])
 }
 
 fn number(text: &str) -> Option<Value> {

@@ -161,7 +161,7 @@ fn the_histories_that_earlier_releases_failed_pass() {
 }
 
 #[test]
-#[cfg_attr(not(redleader_mutants), ignore = "needs a build with mutants")]
+#[cfg_attr(not(redleader_mutants), ignore = "needs mutants")]
 fn mutants_that_undo_their_fixes_are_found() {
     for Regression { setup, scenario, property, mutant } in REGRESSIONS {
         #[cfg(redleader_mutants)]
@@ -294,7 +294,7 @@ fn the_usual_installs_pass_every_scenario() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "slow"]
 fn every_fault_passes_in_every_setup() {
     enumerate(Setup::all()).assert_passed("enumeration");
 }

@@ -8,15 +8,15 @@ use test_support::typed::keys;
 
 /// Each chart, with the values that it requires.
 const CHARTS: [(&str, &str); 6] = [
-    ("charts/redleader", "app.image=web,app.port=8080"),
-    ("charts/redleader", "app.image=web,app.port=8080,lease.enabled=true"),
+    ("charts/redleader", "app.image=web,app.port=8080,proxy.enabled=true"),
+    ("charts/redleader", "app.image=web,app.port=8080,proxy.enabled=false,lease.enabled=true"),
     (
         "charts/redleader",
         "app.image=web,app.port=8080,app.command={/web},wrap.enabled=true,proxy.enabled=true,\
          terminationGracePeriodSeconds=46",
     ),
-    ("charts/redleader-injector", "redis.addresses={a,b,c}"),
-    ("charts/redleader-injector", "lease.enabled=true"),
+    ("charts/redleader-injector", "mode=all,redis.addresses={a,b,c}"),
+    ("charts/redleader-injector", "mode=label,lease.enabled=true"),
     ("charts/redleader-monitoring", "rules.enabled=false"),
 ];
 

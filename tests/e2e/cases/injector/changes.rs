@@ -8,7 +8,6 @@ use serde_json::json;
 
 use super::installed::{ACCOUNT, INJECTOR, addresses, chart, clean, injects, install, put};
 use super::pods::{admitted, pod, rejected, variable};
-use crate::cases::component::access::has_permissions;
 use crate::cases::component::template;
 use crate::cluster::{Cluster, fails_with, must_succeed};
 use crate::foreign::uninstall;
@@ -182,7 +181,7 @@ pub fn from_the_last_release(workload: &Workload<'_>) {
     };
     // The API server has stopped watching ConfigMaps, so in this namespace the old release would get a stale one.
     let place = ["-n", "limits-last"];
-    let flags = [&place[..], &["--create-namespace", "--set=namespaces={limits}", "--set"]].concat();
+    let flags = [&place[..], &["--create-namespace", "--set"]].concat();
     install(
         release,
         &source.join("charts").join(INJECTOR),
@@ -190,16 +189,7 @@ pub fn from_the_last_release(workload: &Workload<'_>) {
     );
     replace_leader(workload);
     assert_patches_denied(release, "from the last release and back", || {
-        // The old RoleBinding would remain, whether or not its namespace is still listed.
-        for (namespaces, fault) in [("{limits}", "but serviceAccounts does not"), ("null", "every service account")] {
-            let values = format!("--set=serviceAccounts=null,namespaces={namespaces}");
-            let output = put(release, ["upgrade", INJECTOR], &chart(), &[place[0], place[1], &values]);
-            fails_with(&output, &[fault, "serviceAccounts.limits={my-app}"]);
-        }
-        assert!(has_permissions(release, "default"), "the rejected upgrades changed nothing");
-
         upgrade(release, 3, &place);
-        wait_until("other accounts lose their permissions", LONG, || !has_permissions(release, "default"));
         replace_leader(workload);
         must_succeed(
             "rollback",

@@ -48,9 +48,7 @@ pub fn put(nodes: &Release<'_>, what: [&str; 2], chart: &Path, flags: &[&str]) -
     helm.args(what).arg(chart).args(["--disable-openapi-validation", "-n", namespace, &addresses(nodes, 3)]);
     helm.arg(format!("--set=image.repository={image},{},image.pullPolicy=Never,ttl=6s", tag(IMAGE)));
     helm.arg(format!("--set=redis.existingSecret={namespace}-nodes,mode=label"));
-    if chart == self::chart() {
-        helm.arg(format!("--set=serviceAccounts.{namespace}={{{ACCOUNT}}}"));
-    }
+    helm.arg(format!("--set=serviceAccounts.{namespace}={{{ACCOUNT}}}"));
     helm.args(flags).output().expect("helm runs")
 }
 

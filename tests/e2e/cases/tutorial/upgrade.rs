@@ -2,9 +2,6 @@
 
 use std::os::unix::fs::symlink;
 
-use serde_json::json;
-
-use super::readme::{create_service, requests_during, resign};
 use super::{SERVICE, Shell, VERSION, readme_steps, section_of};
 use crate::case::{in_parallel, not_run};
 use crate::clients::Clients;
@@ -20,9 +17,6 @@ use test_support::{Released, figure, wait_until};
 const GUIDE: &str = include_str!("../../../../docs/guides/upgrading.md");
 const REPOSITORY: &str = "registry.example/redleader";
 
-/// The words of the question about the proxy.
-pub const QUESTION: [&str; 3] = ["proxy.enabled", "true", "false"];
-
 /// A release that the guide gives commands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Install {
@@ -33,100 +27,37 @@ enum Install {
     OldHelm,
 }
 
-/// The reader's answer to the question about the proxy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
-    Proxy,
-    NoProxy,
-}
-
 pub fn default_install(cluster: &Cluster) {
-    answer_the_question(cluster, Install::Default, Answer::Proxy);
+    upgrade_and_roll_back(cluster, Install::Default);
 }
 
-pub fn other_answers(cluster: &Cluster) {
-    let variants =
-        [(Install::Default, Answer::NoProxy), (Install::Gated, Answer::Proxy), (Install::Gated, Answer::NoProxy)];
-    in_parallel(variants, |(install, answer)| answer_the_question(cluster, install, answer));
+pub fn other_installs(cluster: &Cluster) {
+    in_parallel([Install::Gated, Install::ModeAll], |install| upgrade_and_roll_back(cluster, install));
 }
 
 pub fn other_commands(cluster: &Cluster) {
     if !cache().join("helm-3.9").exists() {
         not_run("with Helm 3.9, which needs micromamba");
     }
-    in_parallel([Install::PinnedTag, Install::OldHelm], |install| answer_the_question(cluster, install, Answer::Proxy));
+    in_parallel([Install::PinnedTag, Install::OldHelm], |install| upgrade_and_roll_back(cluster, install));
 }
 
-pub fn without_a_question(cluster: &Cluster) {
-    std::thread::scope(|scope| {
-        scope.spawn(|| upgrade_mode_all(cluster));
-        in_parallel([Install::Default, Install::Gated], |install| reuse_values(cluster, install));
-    });
-}
-
-fn answer_the_question(cluster: &Cluster, install: Install, answer: Answer) {
-    let namespace = format!("guide-{install:?}-{answer:?}").to_lowercase();
+fn upgrade_and_roll_back(cluster: &Cluster, install: Install) {
+    let namespace = format!("guide-{install:?}").to_lowercase();
     let mut shell = Shell::new(cluster, &namespace);
     let witness = Witness::start(cluster, &namespace, "redleader");
     install_last_release(&mut shell, install);
 
-    // The reader's own Service reaches only the leader, and names the app's port by its number.
-    let labels = if install == Install::Gated { json!({}) } else { json!({pod::ROLE: "leader"}) };
-    let service = create_service(&shell.release, "my-own", &labels, &json!(8080));
-    let clients = Clients::start(&service);
-
-    let answered = answered_upgrade(install, answer);
-    assert_changes_nothing(&shell, &upgrade(install), &QUESTION);
-    if answer == Answer::Proxy {
-        assert_changes_nothing(&shell, &answered, &["my-own", "targetPort", "proxy.port"]);
-        create_service(&shell.release, "my-own", &labels, &json!("app"));
-    }
-
-    shell.run(&answered);
+    let clients = Clients::start(&shell.release.service_named(SERVICE));
+    shell.run(&upgrade(install));
     check_upgrade(&mut shell, install);
-    assert_eq!(has_proxy(&shell), answer == Answer::Proxy);
-    assert!(!policies(&shell).is_empty(), "the upgrade has created no admission policy");
-    clients.wait_for(&shell.release.settle(3));
     figure(&format!("{namespace} x upgrade"), &clients.finish().to_string());
 
-    if answer == Answer::Proxy {
-        let requests = requests_during(&shell.release, &service, "resign", resign);
-        requests.assert_only_leaders_answered(&namespace, &witness.finish());
-    }
-
-    let clients = Clients::start(&service);
+    let clients = Clients::start(&shell.release.service_named(SERVICE));
     roll_back(&mut shell);
-    clients.wait_for(&shell.release.settle(3));
     figure(&format!("{namespace} x rollback"), &clients.finish().to_string());
-    cluster.kubectl(&["delete", "namespace", &namespace, "--wait=false"]);
-}
 
-fn upgrade_mode_all(cluster: &Cluster) {
-    let mut shell = Shell::new(cluster, "guide-all");
-    install_last_release(&mut shell, Install::ModeAll);
-
-    shell.run(&upgrade(Install::ModeAll));
-    check_upgrade(&mut shell, Install::ModeAll);
-    assert!(!has_proxy(&shell));
-
-    roll_back(&mut shell);
-    cluster.kubectl(&["delete", "namespace", "guide-all", "--wait=false"]);
-}
-
-/// Upgrades with the flag that the guide warns of, which carries the old defaults along.
-fn reuse_values(cluster: &Cluster, install: Install) {
-    let namespace = format!("guide-{install:?}-reused").to_lowercase();
-    let mut shell = Shell::new(cluster, &namespace);
-    install_last_release(&mut shell, install);
-
-    shell.run(&step(&upgrade(install).commands.replace("--reset-then-reuse-values", "--reuse-values")));
-    check_upgrade(&mut shell, install);
-    assert!(!has_proxy(&shell));
-    assert_eq!(policies(&shell), Vec::<String>::new());
-
-    // The old defaults have not become the reader's own values.
-    assert_changes_nothing(&shell, &upgrade(install), &QUESTION);
-    roll_back(&mut shell);
+    witness.finish().assert_clean(&format!("{namespace} by the logs"));
     cluster.kubectl(&["delete", "namespace", &namespace, "--wait=false"]);
 }
 
@@ -149,7 +80,9 @@ fn install_last_release(shell: &mut Shell<'_>, install: Install) {
             let values = code_block(&readme, "Gate pods on readiness", "yaml");
             flags = format!("--values {}", shell.directory.write("gated.yaml", &values).display());
         }
-        Install::ModeAll => flags = "--set mode=all,app.lifecycle.preStop.sleep.seconds=5".to_owned(),
+        Install::ModeAll => {
+            flags = "--set mode=all,proxy.enabled=false,app.lifecycle.preStop.sleep.seconds=5".to_owned()
+        }
         Install::PinnedTag => flags = format!("--set image.tag={}", last.version),
         Install::OldHelm => symlink(cache().join("helm-3.9"), shell.directory.join("helm")).expect("a new link"),
     }
@@ -184,27 +117,12 @@ fn step(commands: &str) -> Step {
     Step { commands: commands.to_owned(), expected: String::new() }
 }
 
-/// Returns the guide's upgrade of this install, which has no answer.
+/// Returns the guide's upgrade of this install.
 fn upgrade(install: Install) -> Step {
     match install {
         Install::Default | Install::Gated | Install::ModeAll => main_steps().upgrade,
         Install::PinnedTag => step_under("With a pinned image tag"),
         Install::OldHelm => step_under("With Helm before 3.14"),
-    }
-}
-
-fn answered_upgrade(install: Install, answer: Answer) -> Step {
-    // The guide tells these readers to append the answer.
-    if matches!(install, Install::PinnedTag | Install::OldHelm) {
-        let command = upgrade(install).commands;
-        return step(&format!("{} --set proxy.enabled={}", command.trim_end(), answer == Answer::Proxy));
-    }
-
-    let steps = Step::all(section_of(GUIDE, "Answering the question about the proxy"));
-    let [proxy, no_proxy] = steps.try_into().expect("the section has a block for each answer");
-    match answer {
-        Answer::Proxy => proxy,
-        Answer::NoProxy => no_proxy,
     }
 }
 
@@ -241,32 +159,4 @@ fn wait_for_version(shell: &Shell<'_>, version: &str) {
         assert_eq!(reported, 1.0, "{} does not report {version}", pod::name(&pod));
     }
     release.wait_serving(&release.service_named(SERVICE));
-}
-
-/// Asserts that a step fails with these words, and leaves the release as it was.
-#[track_caller]
-fn assert_changes_nothing(shell: &Shell<'_>, step: &Step, words: &[&str]) {
-    // Helm stores each revision in a Secret.
-    let kinds = "deployment,statefulset,service,serviceaccount,role,rolebinding,secret";
-    let fields = r#"jsonpath={range .items[*]}{.kind} {.metadata.name} {.spec} {.rules}{"\n"}{end}"#;
-    let objects = || shell.release.cluster.kubectl(&["-n", &shell.release.name, "get", kinds, "-o", fields]);
-    let before = objects();
-
-    let error = shell.run_failing(step);
-    assert!(words.iter().all(|word| error.contains(word)), "{words:?} are not in: {error}");
-    assert_eq!(objects(), before);
-    assert_eq!(policies(shell), Vec::<String>::new());
-}
-
-/// Returns the names of the release's admission policies, which contain its namespace.
-fn policies(shell: &Shell<'_>) -> Vec<String> {
-    let all = shell.release.cluster.list("/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies");
-    let namespace = format!("-{}.", shell.release.name);
-    all.iter().map(pod::name).filter(|name| name.contains(&namespace)).collect()
-}
-
-fn has_proxy(shell: &Shell<'_>) -> bool {
-    let leader = shell.release.pod(&shell.release.settle(3)).expect("the leader's pod");
-    let variables = leader["spec"]["initContainers"][0]["env"].as_array().expect("the sidecar has variables");
-    variables.iter().any(|variable| variable["name"] == "REDLEADER_PROXY")
 }

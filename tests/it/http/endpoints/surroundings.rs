@@ -8,7 +8,7 @@ use super::options;
 use test_support::{BRIEF, Data, HttpConnection, Port, Process, Servers, TempDir, binary, eventually, run, wait_until};
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_stream_disables_proxy_buffering() {
     let nodes = Servers::start(1);
     let replica = options("a", &nodes.urls()).start();
@@ -43,7 +43,7 @@ fn users_that_a_namespace_does_not_map_cannot_use_control_as_root() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn clients_leave_open_files_for_a_node_that_restarts() {
     const LIMIT: usize = 100;
     let (mut nodes, listen, control) = (Servers::start(1), Port::claim(), Port::claim());

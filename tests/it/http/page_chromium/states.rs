@@ -89,7 +89,7 @@ fn assert_unknown_after_signals(backend: &str, timers: Timers, [leader, standby]
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium"]
 fn the_page_of_a_stopped_or_killed_replica_says_unknown() {
     with_timers_from(2000, |timers| {
         let servers = Servers::start(3);
@@ -99,7 +99,7 @@ fn the_page_of_a_stopped_or_killed_replica_says_unknown() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium, namespaces"]
 fn the_page_of_a_stopped_or_killed_replica_says_unknown_on_a_fake_kubernetes_lease() {
     with_timers_from(5000, |timers| {
         let api = api_with_lease("", 1);
@@ -109,7 +109,7 @@ fn the_page_of_a_stopped_or_killed_replica_says_unknown_on_a_fake_kubernetes_lea
 
 /// With extends this rare, the key that a standby saw is often due to expire before its next lock check.
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium"]
 fn a_healthy_idle_page_never_changes_its_leader_and_keeps_selected_text() {
     let servers = Servers::start(3);
     let args = ["--ttl", "8s", "--renew-every", "4500ms", "--node-timeout", "800ms"];
@@ -129,7 +129,7 @@ fn a_healthy_idle_page_never_changes_its_leader_and_keeps_selected_text() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium"]
 fn the_page_shows_the_loss_and_the_recovery_of_redis_nodes() {
     let mut servers = Servers::start(3);
     let replicas = replicas(&servers);
@@ -166,7 +166,7 @@ fn the_page_shows_the_loss_and_the_recovery_of_redis_nodes() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium"]
 fn redis_nodes_that_never_had_a_spare_are_healthy() {
     let browser = Browser::start();
     for count in [1, 2] {
@@ -177,7 +177,7 @@ fn redis_nodes_that_never_had_a_spare_are_healthy() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "needs chromium, namespaces"]
 fn the_page_names_another_elector_and_shows_an_outage_on_a_fake_kubernetes_lease() {
     with_timers_from(5000, |timers| {
         let api = api_with_lease("<b>old</b>_3f2a", 600);

@@ -15,7 +15,7 @@ fn page(replica: &Replica) -> String {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_failing_app_shows_in_the_gauge_the_page_and_the_count() {
     let nodes = Servers::start(1);
     let own = App::start(&["/ready"]);
@@ -42,7 +42,7 @@ fn a_failing_app_shows_in_the_gauge_the_page_and_the_count() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn healthy_wrappers_are_not_unready_even_in_a_cooldown() {
     let nodes = Servers::start(1);
     let wrapper = |name| ReplicaOptions::new("probed", name, &nodes.urls()).args(["--ttl=3s"]).child(["sleep", "600"]);

@@ -8,7 +8,7 @@ use super::*;
 const SERVES: Duration = Duration::from_secs(30);
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_broken_revision_that_wins_hands_over_within_its_app_grace() {
     let nodes = Servers::start(1);
     let working = App::start(&["/ready"]);
@@ -34,7 +34,7 @@ fn a_broken_revision_that_wins_hands_over_within_its_app_grace() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_standby_is_not_ready_while_the_kubelet_would_fail_its_probe() {
     let nodes = Servers::start(1);
     let app = App::start(&["/ready", "/cut", "/briefly"]);
@@ -65,7 +65,7 @@ fn a_standby_is_not_ready_while_the_kubelet_would_fail_its_probe() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_rollout_replaces_a_leader_whose_probe_fails_now_and_then() {
     let nodes = Servers::start(1);
     let [flaky, working] = [(); 2].map(|()| App::start(&["/ready"]));
@@ -86,7 +86,7 @@ fn a_rollout_replaces_a_leader_whose_probe_fails_now_and_then() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_rollout_skips_a_revision_whose_user_may_not_write() {
     let nodes = Servers::start(1);
     let app = App::start(&["/ready"]);

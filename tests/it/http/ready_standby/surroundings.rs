@@ -23,7 +23,7 @@ fn a_leader_hands_over_although_the_name_of_its_redis_node_no_longer_resolves_as
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root, strace"]
 fn detection_reads_the_tcp_table_only_if_sock_diag_fails_and_remembers_a_lasting_error_with_strace_as_root() {
     let nodes = Servers::start(1);
     for (error, is_lasting) in [(None, false), (Some("EACCES"), true), (Some("ENOBUFS"), false)] {

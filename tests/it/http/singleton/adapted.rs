@@ -40,7 +40,7 @@ fn committed(postgres: &Postgres) -> usize {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_job_of_a_minute_commits_each_slot_once_through_faults() {
     let postgres = database();
     let nodes = Servers::start(3);
@@ -60,7 +60,7 @@ fn a_job_of_a_minute_commits_each_slot_once_through_faults() {
 
 /// The fence alone would let the successor begin, because the former leader's transaction has ended with its connection.
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_schedule_that_has_lost_its_connection_does_not_overlap_its_successor() {
     let postgres = database();
     let nodes = Servers::start(1);
@@ -81,7 +81,7 @@ fn a_schedule_that_has_lost_its_connection_does_not_overlap_its_successor() {
 
 /// A former leader whose host is lost leaves its transaction open. The wait and the work together outlast the limit.
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_successor_that_waited_on_the_fence_gets_its_whole_time() {
     let postgres = database();
     let nodes = Servers::start(1);
@@ -105,7 +105,7 @@ fn a_successor_that_waited_on_the_fence_gets_its_whole_time() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries"]
+#[ignore = "needs postgresql, python-libraries"]
 fn sigterm_lets_a_long_run_finish_while_the_replica_leads() {
     let postgres = database();
     let nodes = Servers::start(1);
@@ -135,7 +135,7 @@ fn consume_slowly(faults: &[Fault]) {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_slow_consumer_does_not_overlap_its_successor() {
     consume_slowly(&[Fault::Resign]);
 }
@@ -144,14 +144,14 @@ mod soak {
     use super::{Fault, consume_slowly};
 
     #[test]
-    #[ignore = "needs Python's libraries"]
+    #[ignore = "needs python-libraries"]
     fn a_slow_consumer_overlaps_in_no_fault() {
         consume_slowly(&Fault::ALL);
     }
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries"]
+#[ignore = "needs postgresql, python-libraries"]
 fn hanging_work_and_a_silent_database_end_the_process_but_short_work_does_not() {
     let postgres = database();
     let nodes = Servers::start(1);
@@ -177,7 +177,7 @@ fn hanging_work_and_a_silent_database_end_the_process_but_short_work_does_not() 
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python's libraries"]
+#[ignore = "needs postgresql, python-libraries"]
 fn two_schedules_with_their_own_names_each_run_every_slot() {
     let postgres = database();
     let nodes = Servers::start(1);
@@ -200,7 +200,7 @@ fn two_schedules_with_their_own_names_each_run_every_slot() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn the_consumer_passes_on_any_bytes_with_the_token_and_skips_a_trimmed_message() {
     let nodes = Servers::start(1);
     let sidecar = leader(&nodes);

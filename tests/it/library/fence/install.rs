@@ -44,7 +44,7 @@ fn reset_statement(database: &Database) -> String {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_installs_with_the_documented_grants() {
     let database = Database::postgresql();
     let mut admin = database.connect(None);
@@ -64,7 +64,7 @@ fn postgresql_installs_with_the_documented_grants() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_finds_its_tables_whatever_the_search_path() {
     let database = Database::postgresql();
     let mut admin = database.connect(None);
@@ -79,7 +79,7 @@ fn postgresql_finds_its_tables_whatever_the_search_path() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_reports_row_level_security_without_an_update_policy() {
     let database = Database::postgresql();
     database.install(None);
@@ -100,7 +100,7 @@ fn postgresql_reports_row_level_security_without_an_update_policy() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_rejects_a_call_in_autocommit_mode() {
     let database = Database::postgresql();
     database.install(None);
@@ -130,7 +130,7 @@ fn postgresql_rejects_a_call_in_autocommit_mode() {
 }
 
 #[test]
-#[ignore = "needs MariaDB"]
+#[ignore = "needs mariadb"]
 fn mariadb_installs_with_the_documented_grants() {
     let database = Database::mariadb();
     let mut admin = database.connect(None);
@@ -158,7 +158,7 @@ fn mariadb_installs_with_the_documented_grants() {
 }
 
 #[test]
-#[ignore = "needs MariaDB"]
+#[ignore = "needs mariadb"]
 fn mariadb_installs_from_a_migration_and_works_in_a_trigger() {
     let database = Database::mariadb();
     let mut session = database.connect(None);
@@ -211,14 +211,14 @@ fn upgrades(database: &Database, stored: &str, grant: &str) {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_upgrades_and_keeps_its_tokens() {
     let grant = "CREATE USER app; GRANT SELECT, INSERT, UPDATE ON redleader_fence TO app";
     upgrades(&Database::postgresql(), include_str!("../../../fixtures/stored/fence-postgresql.sql"), grant);
 }
 
 #[test]
-#[ignore = "needs MariaDB"]
+#[ignore = "needs mariadb"]
 fn mariadb_upgrades_and_keeps_its_tokens() {
     let grant = "REVOKE ALL ON test.* FROM PUBLIC; DROP USER IF EXISTS ''@localhost;
                  CREATE USER app; GRANT EXECUTE ON PROCEDURE redleader_fence TO app";

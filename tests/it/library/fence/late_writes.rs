@@ -78,13 +78,13 @@ fn rejects_late_writes(database: &Database) {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_rejects_late_writes_at_every_isolation_level() {
     rejects_late_writes(&Database::postgresql());
 }
 
 #[test]
-#[ignore = "needs MariaDB"]
+#[ignore = "needs mariadb"]
 fn mariadb_rejects_late_writes_at_every_isolation_level() {
     rejects_late_writes(&Database::mariadb());
 }

@@ -155,13 +155,13 @@ fn loses_no_update(database: &Database) {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_loses_no_update_while_the_leader_changes() {
     loses_no_update(&Database::postgresql());
 }
 
 #[test]
-#[ignore = "needs MariaDB"]
+#[ignore = "needs mariadb"]
 fn mariadb_loses_no_update_while_the_leader_changes() {
     loses_no_update(&Database::mariadb());
 }

@@ -41,13 +41,13 @@ fn successor_outlasts_a_silent_leader(database: &Database) {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_ends_the_transaction_of_a_lost_leader() {
     successor_outlasts_a_silent_leader(&Database::postgresql());
 }
 
 #[test]
-#[ignore = "needs MariaDB"]
+#[ignore = "needs mariadb"]
 fn mariadb_ends_the_transaction_of_a_lost_leader() {
     successor_outlasts_a_silent_leader(&Database::mariadb());
 }

@@ -166,13 +166,13 @@ const VISIBILITY: &[fn(&mut Case)] = &[
 ];
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_shows_a_new_leader_every_earlier_write() {
     run(&Database::postgresql(), VISIBILITY);
 }
 
 #[test]
-#[ignore = "needs MariaDB"]
+#[ignore = "needs mariadb"]
 fn mariadb_shows_a_new_leader_every_earlier_write() {
     run(&Database::mariadb(), VISIBILITY);
 }
@@ -234,13 +234,13 @@ const QUEUEING: &[fn(&mut Case)] =
     &[old_leader_starts_another_transaction, pool_starts_at_once, other_locks_do_not_wait];
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs postgresql"]
 fn postgresql_makes_a_new_leader_wait_only_for_open_transactions() {
     run(&Database::postgresql(), QUEUEING);
 }
 
 #[test]
-#[ignore = "needs MariaDB"]
+#[ignore = "needs mariadb"]
 fn mariadb_makes_a_new_leader_wait_only_for_open_transactions() {
     run(&Database::mariadb(), QUEUEING);
 }

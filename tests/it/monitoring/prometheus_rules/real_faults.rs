@@ -21,7 +21,7 @@ fn hand_over(from: &Replica, to: &Replica) {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_handover_is_silent_at_every_phase_of_slow_scrapes() {
     let servers = Servers::start(3);
     let replicas = on_redis(&servers.urls(), CHART_TIMERS);
@@ -38,7 +38,7 @@ fn a_handover_is_silent_at_every_phase_of_slow_scrapes() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_handover_every_minute_warns() {
     let servers = Servers::start(3);
     let replicas = on_redis(&servers.urls(), CHART_TIMERS);
@@ -53,7 +53,7 @@ fn a_handover_every_minute_warns() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_redis_node_that_restarts_every_minute_warns() {
     let mut servers = Servers::start(3);
     let replicas = on_redis(&servers.urls(), CHART_TIMERS);
@@ -69,7 +69,7 @@ fn a_redis_node_that_restarts_every_minute_warns() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_redis_node_in_a_crash_loop_warns_and_one_outage_of_nine_minutes_does_not() {
     let mut servers = Servers::start(3);
     let replicas = on_redis(&servers.urls(), CHART_TIMERS);
@@ -109,19 +109,19 @@ fn assert_rollout_is_silent(timers: [&str; 4], apart: u64) {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_rollout_of_the_redis_nodes_is_silent() {
     assert_rollout_is_silent(CHART_TIMERS, 20);
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_rollout_of_the_redis_nodes_is_silent_with_a_ttl_of_a_minute() {
     assert_rollout_is_silent(["--ttl", "60s", "--grace", "3s"], 100);
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn two_addresses_of_one_redis_server_warn() {
     let servers = Servers::start(2);
     let replicas = on_redis(&[servers[0].url(), servers[1].url(), servers[1].unix_url()], CHART_TIMERS);
@@ -131,7 +131,7 @@ fn two_addresses_of_one_redis_server_warn() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_redis_node_whose_keys_void_its_vote_warns() {
     let damages: [&[&str]; 3] = [
         &["HSET", "{job}:redleader", "v", "2"],
@@ -150,7 +150,7 @@ fn a_redis_node_whose_keys_void_its_vote_warns() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn an_eviction_policy_warns() {
     let options = ServerOptions::new().args(["--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru"]);
     let server = Server::start(Flavour::Redis70, options);
@@ -160,7 +160,7 @@ fn an_eviction_policy_warns() {
 }
 
 #[test]
-#[ignore = "needs Prometheus and the clock shim"]
+#[ignore = "needs clock-shim, prometheus"]
 fn a_clock_that_gains_three_per_cent_warns() {
     let clock = ShiftedClock::new(0, 30_000);
     let server = Server::start(Flavour::Redis70, ServerOptions::new().clock(&clock));
@@ -172,7 +172,7 @@ fn a_clock_that_gains_three_per_cent_warns() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_standby_with_another_list_warns() {
     let servers = Servers::start(4);
     let urls = servers.urls();
@@ -185,7 +185,7 @@ fn a_standby_with_another_list_warns() {
 }
 
 #[test]
-#[ignore = "needs Prometheus and a mount namespace"]
+#[ignore = "needs namespaces, prometheus"]
 fn a_missing_rbac_permission_warns_on_a_fake_kubernetes() {
     let api = FakeKubernetes::start();
     api.deny("patch pods");
@@ -200,7 +200,7 @@ fn a_missing_rbac_permission_warns_on_a_fake_kubernetes() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn an_hour_without_any_replica_warns() {
     let servers = Servers::start(3);
     let replicas = on_redis(&servers.urls(), CHART_TIMERS);

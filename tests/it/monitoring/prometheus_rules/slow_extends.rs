@@ -12,7 +12,7 @@ const ALERT: &str = "RedleaderExtendMarginLow";
 const DELAY: Duration = Duration::from_millis(150);
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_slow_quorum_warns_and_one_slow_redis_node_does_not() {
     let servers = Servers::start(3);
     let (proxies, urls) = Proxy::before(&servers);
@@ -31,7 +31,7 @@ fn a_slow_quorum_warns_and_one_slow_redis_node_does_not() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn recurring_stalls_warn_and_one_stall_does_not() {
     let servers = Servers::start(3);
     let (proxies, urls) = Proxy::before(&servers);
@@ -56,7 +56,7 @@ fn recurring_stalls_warn_and_one_stall_does_not() {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn a_long_extend_interval_does_not_warn() {
     // This interval leaves no room for a grace of 3 s.
     let servers = Servers::start(3);

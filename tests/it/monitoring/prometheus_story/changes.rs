@@ -109,7 +109,7 @@ fn open(prometheus: &Prometheus, board: &Json, title: &str, lock: &str, at: u64)
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn leader_changes_look_the_same_under_each_scrape_configuration() {
     let prometheus = Prometheus::back_filled(&samples());
     let [overview, fleet] = [OVERVIEW, FLEET].map(expanded);

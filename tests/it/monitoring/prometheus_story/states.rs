@@ -115,7 +115,7 @@ fn cases() -> Vec<(Vec<Replica>, [String; 3])> {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "needs prometheus"]
 fn each_state_has_its_text_and_colour_on_both_backends() {
     let (cases, mut text) = (cases(), String::new());
     for at in (END - 900..=END).step_by(15) {

@@ -42,7 +42,7 @@ pub fn outlast_read_only_database(variant: Variant) -> Trial {
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL"]
+#[ignore = "needs postgresql, python-libraries"]
 fn ticks_resume_after_a_read_only_database() {
     let trial = outlast_read_only_database(Variant::default());
     assert_exclusive(&trial);
@@ -50,7 +50,7 @@ fn ticks_resume_after_a_read_only_database() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_scheduler_that_fails_starts_again() {
     let trial = Trial::start(Recipe::SharedStore, Variant::default());
     let before = trial.next_tick();
@@ -64,7 +64,7 @@ fn a_scheduler_that_fails_starts_again() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_job_that_falls_due_during_a_stop_runs_late() {
     let trial = Trial::start(Recipe::SharedStore, Variant::default());
     let last = trial.begin_job("long-job");

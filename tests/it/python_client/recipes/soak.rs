@@ -10,49 +10,49 @@ use super::{
 };
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_store_in_memory_runs_each_tick_once_with_preload() {
     runs_each_tick_once(Recipe::MemoryStore, &["--preload"]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_shared_store_runs_each_tick_once_with_preload() {
     runs_each_tick_once(Recipe::SharedStore, &["--preload"]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn an_async_scheduler_runs_each_tick_once() {
     runs_each_tick_once(Recipe::AsyncScheduler, &[]);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_store_in_memory_never_overlaps() {
     never_overlaps(Recipe::MemoryStore, &Fault::ALL);
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_shared_store_never_overlaps() {
     never_overlaps(Recipe::SharedStore, &Fault::ALL);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_coroutine_never_overlaps() {
     never_overlaps(Recipe::Coroutine, &Fault::ALL);
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn an_async_scheduler_never_overlaps() {
     never_overlaps(Recipe::AsyncScheduler, &Fault::ALL);
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL"]
+#[ignore = "needs postgresql, python-libraries"]
 fn the_other_recipes_repeat_no_tick_with_clock_skew() {
     for recipe in [Recipe::SharedStore, Recipe::Check, Recipe::Coroutine, Recipe::AsyncScheduler] {
         repeats_no_tick_with_clock_skew(recipe);
@@ -60,7 +60,7 @@ fn the_other_recipes_repeat_no_tick_with_clock_skew() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_timeout_ends_a_coroutine_that_hangs() {
     for recipe in [Recipe::Coroutine, Recipe::AsyncScheduler] {
         let trial = Trial::start(recipe, Variant::default());
@@ -74,7 +74,7 @@ fn mutated(text: &'static str, replacement: &'static str) -> Variant {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_task_that_does_not_wait_for_its_jobs_overlaps() {
     for (recipe, wait) in [
         (Recipe::MemoryStore, "pool.shutdown()"),
@@ -86,7 +86,7 @@ fn a_task_that_does_not_wait_for_its_jobs_overlaps() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries"]
+#[ignore = "needs python-libraries"]
 fn a_scheduler_that_starts_at_once_repeats_a_tick_with_clock_skew() {
     // This shortens the wait of a second at the task's start.
     let variant = mutated("(1)", "(0)");
@@ -99,7 +99,7 @@ fn a_scheduler_that_starts_at_once_repeats_a_tick_with_clock_skew() {
 }
 
 #[test]
-#[ignore = "needs Python's libraries and PostgreSQL"]
+#[ignore = "needs postgresql, python-libraries"]
 fn a_shared_store_that_does_not_write_first_repeats_a_tick() {
     let ticks = outlast_read_only_database(mutated("self.update_job(job)", "pass")).ticks();
     figure("a read-only store without the early write", &ticks.to_string());

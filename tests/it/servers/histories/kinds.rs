@@ -42,7 +42,7 @@ fn a_fake_without_replicas_and_without_master_replid_has_no_vote() {
 }
 
 #[test]
-#[ignore = "needs Valkey"]
+#[ignore = "needs valkey"]
 fn a_valkey_sentinel_is_recognised() {
     let (directory, port) = (TempDir::new(), Port::claim());
     let mut command = Command::new(cache().join("valkey-9/valkey-server"));
@@ -69,7 +69,7 @@ fn a_fake_that_denies_info_in_scripts_loses_its_vote_when_demoted() {
 
 /// All real servers here run scripts atomically, so the proxy inserts the other client's SET into the script.
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn an_imitated_server_that_lets_another_client_into_a_script_grants_nothing() {
     const SET: &str = "if not redis.call('SET'";
     for what in [acquire("a:1", 7), extend("a:1", 7)] {
@@ -86,7 +86,7 @@ fn an_imitated_server_that_lets_another_client_into_a_script_grants_nothing() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn without_unsubscribe_permission_an_ending_election_keeps_the_other_subscriptions() {
     for flavour in Flavour::ALL {
         let nodes = Servers::of(flavour, 1);
@@ -105,7 +105,7 @@ fn without_unsubscribe_permission_an_ending_election_keeps_the_other_subscriptio
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_permissions_that_doctor_prints_include_unsubscribe() {
     let node = server(Flavour::Redis70);
     send(&node, &["ACL", "SETUSER", "default", "-hset"]);
@@ -114,7 +114,7 @@ fn the_permissions_that_doctor_prints_include_unsubscribe() {
 }
 
 #[test]
-#[ignore = "needs the clock shim"]
+#[ignore = "needs clock-shim"]
 fn a_pinned_certificate_needs_no_ca_and_no_name() {
     const WEEK: i64 = 7 * 24 * 3600 * 1_000_000;
     let certificates = Certificates::generate();

@@ -5,7 +5,7 @@ use crate::tools::doctor::Found;
 use test_support::{Flavour, ReplicaOptions, SLOW};
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_confusable_name_keeps_its_key_and_causes_a_warning() {
     let node = server(Flavour::Redis70);
     let start = |name| (name, ReplicaOptions::new(name, "a", &[node.url()]).args(["--ttl", "2s"]).start());
@@ -18,7 +18,7 @@ fn a_confusable_name_keeps_its_key_and_causes_a_warning() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn leaders_in_two_databases_are_both_warned() {
     const WARNING: &str = "lock in two databases";
     let nodes = Flavour::ALL.map(server);

@@ -20,7 +20,7 @@ local redis = { call = spoiling(real.call), pcall = spoiling(real.pcall), error_
 ";
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn no_script_passes_a_lua_number_to_a_command() {
     let node = server(Flavour::Redis70);
     let proxy = Proxy::start(&node.address());
@@ -50,7 +50,7 @@ fn no_script_passes_a_lua_number_to_a_command() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn a_state_with_an_exponent_heals() {
     for node in Flavour::ALL.map(server) {
         let info = node.cli(&["INFO", "server"]).text();

@@ -80,7 +80,7 @@ fn on_every_server(name: &str, history: History) {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2, Valkey and the clock shim"]
+#[ignore = "needs clock-shim, redis-6.2, valkey"]
 fn a_node_that_is_demoted_and_promoted_again_waits_a_quarantine() {
     on_every_server("demoted and promoted again", |scene| {
         let _primary = scene.demote();
@@ -92,7 +92,7 @@ fn a_node_that_is_demoted_and_promoted_again_waits_a_quarantine() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2, Valkey and the clock shim"]
+#[ignore = "needs clock-shim, redis-6.2, valkey"]
 fn a_replica_that_accepts_writes_has_no_vote() {
     on_every_server("a replica that accepts writes", |scene| {
         send(&scene.node, &["CONFIG", "SET", "replica-read-only", "no"]);
@@ -109,7 +109,7 @@ fn a_replica_that_accepts_writes_has_no_vote() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2, Valkey and the clock shim"]
+#[ignore = "needs clock-shim, redis-6.2, valkey"]
 fn a_node_whose_token_went_back_waits_a_quarantine() {
     on_every_server("SWAPDB", |scene| {
         scene.path.set(Mode::Blackhole);
@@ -120,7 +120,7 @@ fn a_node_whose_token_went_back_waits_a_quarantine() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2, Valkey and the clock shim"]
+#[ignore = "needs clock-shim, redis-6.2, valkey"]
 fn a_node_with_a_backup_from_the_same_leadership_waits_a_quarantine() {
     on_every_server("a restored backup", |scene| {
         send(&scene.node, &["SAVE"]);
@@ -133,7 +133,7 @@ fn a_node_with_a_backup_from_the_same_leadership_waits_a_quarantine() {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn doctor_warns_of_swapped_databases_and_of_a_short_backlog() {
     for node in Flavour::ALL.map(server) {
         send(&node, &["CONFIG", "SET", "repl-backlog-ttl", "0"]);

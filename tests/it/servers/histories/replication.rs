@@ -29,7 +29,7 @@ fn inject(event: Event, node: &Server, replica: &Server) {
 }
 
 #[test]
-#[ignore = "needs Redis 6.2 and Valkey"]
+#[ignore = "needs redis-6.2, valkey"]
 fn the_leader_survives_replica_changes_expired_backlogs_and_closed_connections() {
     let (nodes, replicas) = (Flavour::ALL.map(server), Flavour::ALL.map(server));
     for (node, replica) in nodes.iter().zip(&replicas) {
@@ -60,7 +60,7 @@ fn the_leader_survives_replica_changes_expired_backlogs_and_closed_connections()
 }
 
 #[test]
-#[ignore = "needs Redis 6.2, Valkey and an earlier release"]
+#[ignore = "needs redis-6.2, release, valkey"]
 fn an_unrecorded_promotion_deposes_neither_the_last_release_nor_this_build() {
     let nodes = Flavour::ALL.map(server);
     for node in &nodes {

@@ -10,7 +10,7 @@ fn assert_only_json(replica: &Replica) {
 }
 
 #[test]
-#[ignore = "needs the host to itself"]
+#[ignore = "needs redis"]
 fn a_late_watchdog_logs_only_json() {
     let nodes = Servers::start(1);
     let replica = options("late", "a", &nodes.urls()).args(["--on-elected", "true", "--hook-timeout", "1ms"]).start();
@@ -20,7 +20,7 @@ fn a_late_watchdog_logs_only_json() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_deleted_command_is_logged_as_json() {
     let (nodes, directory) = (Servers::start(1), TempDir::new());
     let link = directory.join("job");
@@ -35,7 +35,7 @@ fn a_deleted_command_is_logged_as_json() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_reaper_repeats_no_configuration_warning_as_plain_text() {
     let nodes = Servers::start(1);
     let replica = options("job-$NAME", "a", &nodes.urls()).env("REDLEDER_TTL", "1s").child(["sleep", "600"]).start();

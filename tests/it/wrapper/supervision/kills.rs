@@ -143,7 +143,7 @@ fn jobs_never_overlap_under_a_seccomp_filter_without_pidfd_as_root() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn jobs_never_overlap_with_a_daemon_in_its_own_session() {
     Fixture::new("").assert_no_overlap("a daemon of its own session", "", DAEMON);
 }
@@ -251,7 +251,7 @@ fn kill_by_name(launcher: &str) {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn killing_a_job_by_name_leaves_no_worker() {
     kill_by_name("");
 }

@@ -7,7 +7,7 @@ use test_support::witness::after_setup;
 use test_support::{Process, Servers, TempDir, binary, eventually};
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_child_that_keeps_failing_leaves_the_lock_to_a_healthy_one() {
     let nodes = Servers::start(1);
     for (lock, script, starts) in [("missing", "cat; exec /no/such/program", 1), ("crashes", "cat; exit 1", 4)] {
@@ -23,7 +23,7 @@ fn a_child_that_keeps_failing_leaves_the_lock_to_a_healthy_one() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_child_starts_in_the_directory_that_a_deploy_has_replaced() {
     let (nodes, directory) = (Servers::start(1), TempDir::new());
     let setup = format!(
@@ -36,7 +36,7 @@ fn a_child_starts_in_the_directory_that_a_deploy_has_replaced() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn background_processes_of_a_hook_are_logged() {
     let nodes = Servers::start(1);
     let hook = ["--on-elected", "sh -c 'sleep 600 & echo $!'", "--hook-timeout", "10s"];

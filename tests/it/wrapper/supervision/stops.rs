@@ -33,7 +33,7 @@ fn stop_with_each_signal(nodes: &Servers, lock: &str, work: &[&str]) -> [u64; 4]
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn each_termination_signal_stops_a_standby_and_a_leader() {
     let nodes = Servers::start(1);
     let program = ["--on-exit", "restart", "--", "sh", "-c", "ulimit -c 0; exec sleep 600"];
@@ -46,7 +46,7 @@ fn each_termination_signal_stops_a_standby_and_a_leader() {
 const OPT_IN: [&str; 5] = ["WINCH", "HUP", "USR1", "USR2", "PWR"];
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn reload_and_resize_signals_stop_no_replica() {
     let nodes = Servers::start(1);
     let program = ["--", "sh", "-c", "trap '' HUP USR1 USR2 PWR; echo ready; exec sleep 600"];
@@ -69,7 +69,7 @@ fn reload_and_resize_signals_stop_no_replica() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn the_stop_signal_stops_a_standby_and_a_leader() {
     let nodes = Servers::start(1);
     for signal in OPT_IN {
@@ -87,7 +87,7 @@ fn the_stop_signal_stops_a_standby_and_a_leader() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_child_that_handles_a_forwarded_signal_keeps_running() {
     let nodes = Servers::start(1);
     let script = "for s in HUP QUIT WINCH; do trap \"echo $s\" $s; done; echo ready; while :; do sleep 0.05; done";
@@ -102,7 +102,7 @@ fn a_child_that_handles_a_forwarded_signal_keeps_running() {
 }
 
 #[test]
-#[ignore = "needs redis-server"]
+#[ignore = "needs redis"]
 fn a_script_can_finish_its_item_if_only_it_gets_the_stop_signal() {
     let nodes = Servers::start(1);
     let script = "trap : TERM; sleep 600 & sh -c 'echo begun; cat; echo finished'";

@@ -102,7 +102,7 @@ pub(crate) fn text<'a>(name: &str, reply: &'a Value) -> Result<&'a str, Failure>
 
 pub(crate) fn expect_ok(name: &str, reply: &Value) -> Result<(), Failure> {
     let is_ok = *accepted(name, reply)? == Value::Okay;
-    is_ok.then_some(()).ok_or_else(|| Failure::new(Kind::Protocol, format!("{name} is not answered with OK")))
+    is_ok.ok_or_else(|| Failure::new(Kind::Protocol, format!("{name} is not answered with OK")))
 }
 
 pub(crate) fn unanswered() -> Failure {
