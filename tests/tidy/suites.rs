@@ -27,13 +27,13 @@ const NAMES: &str = "proxy::long proxy::short proxy::shorter lock::is_kept lock:
 const PRELUDE: &str = r#"
 . "$0/scripts/test"
 unset REDLEADER_MUTANT_BIN
-ignored=lock::is_kept
+needy=lock::is_kept
 reason='needs checkout, mutants'
 harness() {
     case ${*:2} in
     --list) printf '%s: test\n' $NAMES ;;
-    --list\ --ignored) printf '%s: test\n' $ignored ;;
-    *) printf "test %s ... ignored, $reason\n" $ignored ;;
+    --list\ --ignored) printf '%s: test\n' $needy ;;
+    *) printf "test %s ... ignored, $reason\n" $needy ;;
     esac
 }
 print_names() { printf 'runs %s\n' "${@:2}"; }
@@ -113,7 +113,7 @@ fn a_missing_prerequisite_fails_in_ci() {
 
 #[test]
 fn no_runner_starts_if_every_test_lacks_a_prerequisite() {
-    let output = shell(&TABLE.replace("it     quick  *\n", ""), "ignored=$NAMES; use_command large; main all");
+    let output = shell(&TABLE.replace("it     quick  *\n", ""), "needy=$NAMES; use_command large; main all");
     assert!(output.code == 0 && names_that_ran(&output).is_empty(), "{output:?}");
 }
 
