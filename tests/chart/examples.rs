@@ -55,7 +55,7 @@ fn the_guide_names_the_values_that_restart_the_redis_pods() {
     let (list, _) = list.split_once("\n\n").unwrap();
     let pod_with = |value: &str| {
         let manifest = template(&["r", MAIN, "--show-only=templates/nodes-statefulset.yaml", "--set", value]);
-        manifest.split_once("\n  template:").unwrap().1.to_owned()
+        manifest.split_once("\n  template:").unwrap().1.trim_end().to_owned()
     };
     let default = pod_with("replicas=3");
 

@@ -20,7 +20,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 /// A connection looks idle if the end of its response is in the proxy's own buffer. Which size ends there depends on
 /// the kernel's buffers, so the test makes those small, and tries sizes in small steps until far beyond them.
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs go, root"]
 fn a_paused_download_of_any_size_completes_as_root() {
     in_namespace(|| {
         set_sysctl("tcp_rmem", "4096 16384 16384");

@@ -114,7 +114,7 @@ fn assert_delivered(uploads: &[Upload], response: &'static str) {
 }
 
 #[test]
-#[ignore = "needs node"]
+#[ignore = "needs curl, node"]
 fn an_upload_continues_after_an_early_response() {
     let scene = Scene::new();
     let routes = Routes::start("http", &scene.app.address());
@@ -124,7 +124,7 @@ fn an_upload_continues_after_an_early_response() {
 }
 
 #[test]
-#[ignore = "needs node"]
+#[ignore = "needs curl, node"]
 fn an_upload_continues_after_an_early_response_in_a_handover_and_through_the_former_leader() {
     let scene = Scene::new();
     let flags = ["--proxy-drain-timeout", "1m", "--routing-delay", "1m"];
@@ -152,7 +152,7 @@ fn an_upload_continues_after_an_early_response_at_the_connection_limit() {
 }
 
 #[test]
-#[ignore = "needs release"]
+#[ignore = "needs curl, node, release"]
 fn an_upload_continues_after_an_early_response_if_one_replica_runs_the_last_release() {
     let scene = Scene::new();
     for released in ["a", "b"] {

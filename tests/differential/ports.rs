@@ -58,13 +58,13 @@ fn connect(address: &str, number: usize) -> io::Result<Connection> {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs go, root"]
 fn new_http_connections_through_the_leader_exhaust_no_ports_as_root() {
     in_namespace(|| open_connections(Routes::through_leader));
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs go, root"]
 fn new_http_connections_through_a_standby_exhaust_no_ports_as_root() {
     in_namespace(|| open_connections(Routes::through_standby));
 }
@@ -91,7 +91,7 @@ fn open_connections(route: fn(&Routes) -> Route) {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs go, root"]
 fn the_log_names_the_error_when_tcp_connections_exhaust_the_ports_as_root() {
     in_namespace(|| {
         let ports = 50;

@@ -60,7 +60,7 @@ fn a_full_backlog_loses_no_request_of_a_client_that_closes_without_reading() {
 }
 
 #[test]
-#[ignore = "needs release"]
+#[ignore = "needs python, release"]
 fn a_full_backlog_loses_no_request_through_a_standby_of_a_leader_that_runs_the_last_release() {
     let port = Port::claim();
     let app = start_app(&port);

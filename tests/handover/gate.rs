@@ -64,7 +64,7 @@ fn a_request_is_cut_after_the_stop_timeout() {
 }
 
 #[test]
-#[ignore = "needs root, strace"]
+#[ignore = "needs go, root, strace"]
 fn a_hung_election_admits_nothing_after_its_deadline_with_strace_as_root() {
     let (_nodes, [a, b]) = Template { args: &["--stop-timeout", "1s"], ..Template::DEFAULT }.pair();
     let kept = kept_connection(&a);

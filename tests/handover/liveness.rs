@@ -272,7 +272,7 @@ fn replicas_whose_apps_always_fail_their_check_pause_longer_each_time() {
 
 /// A write lease makes every `open` and `exec` of the file wait, as a stalled network file system does.
 #[test]
-#[ignore = "needs python"]
+#[ignore = "needs go, python"]
 fn a_check_whose_program_cannot_be_loaded_times_out_and_the_app_is_replaced() {
     const HOLD_LEASE: &str = "import fcntl, os, signal, sys; signal.signal(signal.SIGIO, signal.SIG_IGN); \
         fcntl.fcntl(os.open(sys.argv[1], os.O_RDONLY), fcntl.F_SETLEASE, fcntl.F_WRLCK); \

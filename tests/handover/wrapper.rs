@@ -78,7 +78,7 @@ fn requests_run_between_the_two_hooks() {
 /// strace stands in for an overloaded host: it delays the start of the reaper and the watchdog by 1 s each, while
 /// extends keep sending the watchdog new times.
 #[test]
-#[ignore = "needs root, strace"]
+#[ignore = "needs go, root, strace"]
 fn a_slow_start_of_the_watchdog_does_not_count_as_a_hang_with_strace_as_root() {
     let template = Template { args: &["--renew-every", "400ms"], ..Template::LONG_TTL };
     let (_nodes, [a, b]) = template.pair_of(Template::start_wrapper);

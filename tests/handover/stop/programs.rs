@@ -166,19 +166,19 @@ fn loses_no_job(start: Start) {
 }
 
 #[test]
-#[ignore = "needs tini"]
+#[ignore = "needs python, tini"]
 fn tini_loses_no_write() {
     loses_no_write("tini", tini, Start::Directly);
 }
 
 #[test]
-#[ignore = "needs tini"]
+#[ignore = "needs python, tini"]
 fn tini_in_a_script_loses_no_write() {
     loses_no_write("tini", tini, Start::InScript);
 }
 
 #[test]
-#[ignore = "needs dumb-init"]
+#[ignore = "needs dumb-init, python"]
 fn dumb_init_loses_no_write() {
     loses_no_write("dumb-init", dumb_init, Start::Directly);
 }
@@ -190,7 +190,7 @@ fn dumb_init_in_a_script_loses_no_write() {
 }
 
 #[test]
-#[ignore = "needs npm"]
+#[ignore = "needs npm, python"]
 fn npm_loses_no_write() {
     loses_no_write("npm", npm, Start::Directly);
 }

@@ -51,6 +51,7 @@ fn accepts_flags(binary: &Path, command: &str, flags: &[&str]) -> bool {
         "--kube-deletion-cost",
         "--watch",
         "--allow-unseen-failover",
+        "--allow-replicated-node",
     ];
     let words = flags.iter().map(|flag| if switches.contains(flag) { (*flag).to_owned() } else { format!("{flag}=1") });
     let words: Vec<String> = words.collect();
@@ -136,7 +137,7 @@ fn every_exit_code_means_the_same() {
 /// Flags for priorities and scheduled jobs, in sets that can be combined.
 const JOB_FLAGS: [&str; 2] = [
     "--priority low --allow-unseen-failover --wait-at-most 20s --if-held 9",
-    "--prefer-zone north --zone south --keep-for 1s --keep-after any",
+    "--prefer-zone north --zone south --keep-for 1s --keep-after any --allow-replicated-node",
 ];
 
 #[test]
@@ -299,6 +300,7 @@ fn settings(side: &str, files: &TempDir, certificates: &Certificates, last_node:
         ("--max-failed-extends", "0".to_owned()),
         ("--handover-delay", "0s".to_owned()),
         ("--stop-timeout", "1s".to_owned()),
+        ("--failure-stop-timeout", "1s".to_owned()),
         ("--app-ready", "file:/".to_owned()),
         ("--app-ready-every", "1s".to_owned()),
         ("--app-ready-failures", "3".to_owned()),

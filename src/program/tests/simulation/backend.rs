@@ -88,7 +88,7 @@ impl Election {
             if is_on_lease { BackendKind::Lease } else { BackendKind::Redis },
             config.target.names(),
             NODE_LIST.into(),
-            &timing,
+            timing,
         ));
 
         let app_grace = config.app_ready.as_ref().map(|ready| ready.grace);

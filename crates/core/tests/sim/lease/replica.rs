@@ -42,7 +42,7 @@ pub fn identity(slot: usize) -> Identity {
 
 impl Replica {
     pub fn new(slot: usize, timing: &Timing, dead_holder: DeadHolder, now: Moment, seed: u64) -> Self {
-        let lock_config = Arc::new(LockConfig::new(BackendKind::Lease, vec!["lease a/b".into()], "".into(), &timing));
+        let lock_config = Arc::new(LockConfig::new(BackendKind::Lease, vec!["lease a/b".into()], "".into(), timing));
         let config =
             CoreConfig { identity: identity(slot), lock_config, guarded: false, app_grace: None, rank: 0, seed };
         let mut core = Core::new(config, now);
