@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use crate::moment::Moment;
+use crate::request::LOWEST_PRIORITY_FOR;
 use crate::timing::Timing;
 
 /// An upper estimate of the time that a busy host needs to wake a replica.
@@ -80,6 +81,14 @@ impl PriorityDelay {
     pub(super) const fn yield_priority(&mut self, until: Moment) {
         self.yields_until = until;
         self.was_last_leader = true;
+    }
+
+    /// Records the end of a leadership. A long step-down must not use up the time for which a yield counts.
+    pub(super) fn note_stepped_down(&mut self, now: Moment) {
+        let has_yielded = self.yields_until != Moment::default();
+        if has_yielded {
+            self.yields_until = self.yields_until.max(now + LOWEST_PRIORITY_FOR);
+        }
     }
 
     pub(super) const fn yields_until(&self) -> Moment {

@@ -2,7 +2,8 @@
 
 use super::health::{World, run_for};
 use super::*;
-use crate::request::Readiness;
+use crate::leadership::StandBack;
+use crate::request::{LOWEST_PRIORITY_FOR, Readiness};
 
 fn leads(harness: &Harness) -> bool {
     harness.core.belief().is_some()
@@ -43,6 +44,20 @@ fn a_yielded_replica_goes_before_one_that_yielded_later() {
     run_for(&mut harness, World::Held, ms(200));
     harness.core.handle_wake(harness.now);
     assert_leads_soon_after(&mut harness, ms(250));
+}
+
+#[test]
+fn a_yield_counts_from_the_end_of_the_step_down_and_only_a_yield_does() {
+    let resign = Request::Resign { reason: StepDown::Resign, cooldown: Duration::ZERO };
+    for (request, expected) in
+        [(Request::Yield { to: None }, Some(StandBack::Aside(LOWEST_PRIORITY_FOR))), (resign, None)]
+    {
+        let mut harness = Harness::new(true).lead();
+        harness.request(&request);
+        harness.sleep(ms(100));
+        harness.request(&Request::WorkStopped(harness.core.work().unwrap()));
+        assert_eq!(harness.core.cooldown_at(harness.now), expected, "{request:?}");
+    }
 }
 
 #[test]
