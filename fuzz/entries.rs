@@ -30,8 +30,10 @@ use redleader::internals::input;
 use redleader::internals::kubernetes::Selector;
 use redleader::internals::metrics::Metrics;
 use redleader::internals::output::{self, Lines, MAX_BYTES};
+use redleader::internals::planned_handover::{Limits, PlannedHandover};
 use redleader::internals::proxy::{Answer as PeerAnswer, Greeting};
 use redleader::internals::replica::ReplicaInfo;
+use redleader::internals::replica::SharedFindings;
 use redleader_core::backend_kind::BackendKind;
 use redleader_core::name::{Identity, Owner, Replica};
 use redleader_core::reply::{Claim, Ended, Operation, Outcome, Verdict};
@@ -368,10 +370,14 @@ impl HttpServer {
         let metrics = Metrics::new(&replica, &nodes).expect("a valid registry");
         let reporter = Reporter::new(replica);
         let (requests, mut received) = redleader::internals::driver::Requests::alone(8);
+        let findings = SharedFindings::default();
+        let planned_handover =
+            PlannedHandover::new(Limits::default(), watch.clone(), findings.clone(), requests.clone());
         let endpoints = Endpoints {
             watch,
             promisor: publisher.promisor(),
-            findings: Default::default(),
+            findings,
+            planned_handover,
             named_work: Default::default(),
             metrics,
             reporter,

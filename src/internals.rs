@@ -49,6 +49,7 @@ pub mod named_work {
 }
 
 pub mod replica {
+    pub use crate::replica::app_findings::SharedFindings;
     pub use crate::replica::replica_info::ReplicaInfo;
 }
 
@@ -119,6 +120,10 @@ pub mod output {
     pub mod log {
         pub use crate::program::output::log::{finish, print, print_lines, print_supervision_error, start};
     }
+}
+
+pub mod planned_handover {
+    pub use crate::program::planned_handover::{Limits, PlannedHandover};
 }
 
 pub mod proxy {

@@ -10,6 +10,7 @@ pub(crate) mod inject;
 pub(crate) mod kubernetes;
 pub(crate) mod leadership_file;
 pub(crate) mod output;
+pub(crate) mod planned_handover;
 pub(crate) mod proxy;
 pub(crate) mod supervisor;
 #[cfg(test)]

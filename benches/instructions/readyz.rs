@@ -9,6 +9,8 @@ use redleader::internals::driver::Requests;
 use redleader::internals::driver::channel;
 use redleader::internals::http::{ControlAddress, Endpoints, Reporter, bind_control, public, serve};
 use redleader::internals::metrics::Metrics;
+use redleader::internals::planned_handover::{Limits, PlannedHandover};
+use redleader::internals::replica::SharedFindings;
 use redleader_core::leadership::{Belief, Leadership, State, Vote};
 use redleader_core::name::Replica;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -29,15 +31,19 @@ pub(crate) fn run(directory: &Path) {
     let metrics = Metrics::new(&replica, &NODES.map(str::to_owned)).unwrap();
     let reporter = Reporter::new(replica);
     let ttl = Duration::from_secs(8);
+    let (requests, _) = Requests::alone(1);
+    let findings = SharedFindings::default();
+    let planned_handover = PlannedHandover::new(Limits::default(), watch.clone(), findings.clone(), requests.clone());
     let endpoints = Endpoints {
         watch,
         promisor: publisher.promisor(),
-        findings: Default::default(),
+        findings,
+        planned_handover,
         named_work: Default::default(),
         metrics,
         reporter,
         ttl,
-        requests: Requests::alone(1).0,
+        requests,
         routing: None,
         routing_delay: Duration::ZERO,
         proxy: None,

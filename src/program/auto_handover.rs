@@ -18,6 +18,7 @@ use crate::driver::watch::Watch;
 use crate::metrics::Metrics;
 use crate::program::app_health::AppMonitor;
 use crate::program::kubernetes::ServiceView;
+use crate::program::planned_handover::{PlannedHandover, Start};
 use crate::replica::app_findings::SharedFindings;
 use crate::util::backoff::sleep;
 use crate::util::random;
@@ -38,6 +39,7 @@ pub(crate) struct AutoHandover {
     pub(crate) service: Option<ServiceView>,
     pub(crate) watch: Watch,
     pub(crate) findings: SharedFindings,
+    pub(crate) planned_handover: PlannedHandover,
     pub(crate) requests: Requests,
     pub(crate) metrics: Metrics,
 }
@@ -70,8 +72,14 @@ impl AutoHandover {
                 Some(to) => info!(%to, cause = cause.as_str(), "handing over to a ready standby"),
                 None => info!(cause = cause.as_str(), "handing over to any standby"),
             }
+
+            // This loop goes on while the tasks finish, so that a failure need not wait for them.
+            let request = Request::Yield { to };
+            let start = if trigger.is_planned() { self.planned_handover.start(request) } else { Start::Now(request) };
             // An error means that the election has ended, which ends the process.
-            if self.requests.send(Request::Yield { to }).await.is_err() {
+            if let Start::Now(request) = start
+                && self.requests.send(request).await.is_err()
+            {
                 return;
             }
         }
@@ -95,6 +103,7 @@ impl AutoHandover {
             holder,
             is_draining: leadership.draining,
             is_ending: self.monitor.is_ending(),
+            is_handover_planned: token.is_some_and(|token| self.planned_handover.time_left(token, now).is_some()),
             app: self.monitor.condition(),
             has_app_fault: self.monitor.has_fault(),
             pod: self.service.as_mut().and_then(|service| service.membership(now)),

@@ -12,6 +12,7 @@ mod inject;
 mod kubernetes;
 mod lease;
 mod nodes;
+mod planned_handover;
 mod priority;
 mod proxy;
 mod proxy_port;

@@ -14,6 +14,7 @@
 mod admission;
 mod connect_limit;
 mod connector;
+mod context;
 mod delivery;
 mod failure;
 mod gate;
@@ -52,7 +53,7 @@ use redleader_core::event::StepDown;
 use redleader_core::request::Request;
 
 pub(crate) use admission::WORK_LIMIT;
-pub(crate) use router::Context;
+pub(crate) use context::Context;
 pub(crate) use server::{Listener, Purpose};
 pub(crate) use settings::{ForwardedFor, HoldLimits, Port, Protocol, Settings};
 pub(crate) use status::Status;
@@ -122,7 +123,7 @@ impl Proxy {
                     router.gate.open_at_elections(&self.requests).await;
                 }
             };
-            let close_gate = router.gate.close_at_step_downs(&timer, router.context.settings.drain_timeout);
+            let close_gate = router.gate.close_at_step_downs(&timer, &router.context);
             let stop = async {
                 self.shutdown.requested.wait().await;
                 router.stop().await;

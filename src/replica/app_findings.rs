@@ -1,8 +1,10 @@
-//! The findings of the components that observe a replica's app. They are only reported, and never affect the election.
+//! The findings of the components that observe a replica's app. The election does not read them.
 //!
 //! `/readyz`, the metrics, the status page, the proxy's errors and the list of replicas all show the same ones.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use tokio::sync::watch;
 
 use super::app_fault::AppFault;
 use super::replica_info::Reachability;
@@ -29,6 +31,8 @@ pub(crate) struct CheckFindings {
 pub(crate) struct DetectionFindings {
     /// True if the app could serve at once after a handover to this replica.
     pub(crate) is_ready: bool,
+    /// True if a port or a container is missing, or a probe fails. Unlike `unready`, this also holds during a drain.
+    pub(crate) is_failing: bool,
     pub(crate) unready: Option<String>,
 }
 
@@ -48,6 +52,11 @@ impl AppFindings {
         self.checks.fault.as_ref().or(self.service.fault.as_ref())
     }
 
+    /// Returns true if the app is known not to serve, so that a handover should not wait for its work.
+    pub(crate) const fn is_failing(&self) -> bool {
+        self.checks.fault.is_some() || self.checks.spared_failure.is_some() || self.detection.is_failing
+    }
+
     /// Returns the reason why the app does not serve, or would not after an election. A state that is unknown or
     /// intended, such as a wrapper's standby, a drain or a cooldown, is no reason.
     pub(crate) fn unready(&self) -> Option<&str> {
@@ -58,15 +67,21 @@ impl AppFindings {
 
 /// The findings of one replica, which its threads share. It is cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct SharedFindings(Arc<Mutex<Arc<AppFindings>>>);
+pub struct SharedFindings(watch::Sender<Arc<AppFindings>>);
 
 impl SharedFindings {
     /// Returns a snapshot, so that no reader keeps the election's thread waiting.
     pub(crate) fn current(&self) -> Arc<AppFindings> {
-        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.0.borrow())
     }
 
     pub(crate) fn update(&self, change: impl FnOnce(&mut AppFindings)) {
-        change(Arc::make_mut(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)));
+        self.0.send_modify(|findings| change(Arc::make_mut(findings)));
+    }
+
+    /// Waits until [`AppFindings::is_failing`] is true.
+    pub(crate) async fn failure(&self) {
+        // The channel cannot close, because `self` is its sender.
+        let _ = self.0.subscribe().wait_for(|findings| findings.is_failing()).await;
     }
 }

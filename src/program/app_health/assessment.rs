@@ -3,6 +3,7 @@
 use super::container_probes::ProbeResult;
 use super::presence::Presence;
 use super::readiness::{AppReadiness, Finding};
+use crate::replica::app_findings::DetectionFindings;
 
 /// The facts that one detection has collected.
 #[derive(Clone, Copy, Debug)]
@@ -61,6 +62,15 @@ impl UnreadyReason {
             Self::Clear => *reported = None,
             Self::Set(reason) => *reported = Some(reason.to_owned()),
         }
+    }
+}
+
+impl Assessment {
+    /// Updates the findings for the reports on this replica.
+    pub(crate) fn report(self, findings: &mut DetectionFindings) {
+        findings.is_ready = self.readiness == AppReadiness::Ready;
+        findings.is_failing = self.finding.is_failure();
+        self.unready_reason.apply(&mut findings.unready);
     }
 }
 

@@ -84,7 +84,7 @@ impl Detector<'_> {
 
     fn publish(&self, assessment: Assessment, now: Moment) {
         self.monitor.set_readiness(assessment.readiness, assessment.finding, now);
-        self.monitor.findings.update(|app| assessment.unready_reason.apply(&mut app.detection.unready));
+        self.monitor.findings.update(|app| assessment.report(&mut app.detection));
     }
 
     /// Returns the presence according to the open ports and the pod's status.

@@ -110,9 +110,8 @@ impl AppMonitor {
         *self.condition.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Publishes the result of a detection, in this process and in the list of replicas.
+    /// Records the result of a detection for the automatic handovers.
     pub(super) fn set_readiness(&self, readiness: AppReadiness, finding: Finding, now: Moment) {
-        self.findings.update(|app| app.detection.is_ready = readiness == AppReadiness::Ready);
         self.condition.lock().unwrap_or_else(PoisonError::into_inner).update(readiness, finding, now);
     }
 

@@ -251,7 +251,8 @@ impl HandoverMachine {
             return Some(Trigger::AppBroken);
         }
 
-        (term.is_serving(&self.situation) && term.served >= SERVES_BEFORE_ROLLOUT).then_some(Trigger::Rollout)
+        let has_served = term.is_serving(&self.situation) && term.served >= SERVES_BEFORE_ROLLOUT;
+        (has_served && !self.situation.is_handover_planned).then_some(Trigger::Rollout)
     }
 
     /// Returns the best successor among these replicas, if any is suitable.

@@ -363,8 +363,9 @@ pub struct ResignArgs {
     /// Maximum time to wait for the new leader; 0s does not wait.
     ///
     /// Exits with 1 unless another replica, or the one named by `--to`, leads and serves in time. Without this flag,
-    /// the command waits up to 15s, plus a minute for the app behind a proxy, and exits with 0 regardless of the
-    /// outcome. Without a proxy, a new leader's CMD must run for one second, which may end after this time.
+    /// the command waits for the app's tasks and then up to 35s, plus a minute for the app behind a proxy, and exits
+    /// with 0 regardless of the outcome. Without a proxy, a new leader's CMD must run for one second, which may end
+    /// after this time.
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true)]
     pub timeout: Option<String>,
     /// True if the command was started by a wrapper's child or by a hook.
@@ -485,6 +486,8 @@ fn hide_flags_that_doctor_ignores(arg: clap::Arg) -> clap::Arg {
         "max_failed_extends",
         "handover_delay",
         "stop_timeout",
+        "finish_timeout",
+        "handover_budget",
         "proxy_max_connections",
         "proxy_drain_timeout",
         "proxy_startup_check",

@@ -153,6 +153,9 @@ pub struct TimingArgs {
     #[arg(long, value_name = "DURATION", default_value = "10s")]
     #[arg(env = "REDLEADER_STOP_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
     pub stop_timeout: String,
+    /// True if `--stop-timeout` was set neither as a flag nor in the environment.
+    #[arg(skip)]
+    pub is_stop_timeout_default: bool,
     /// True if `--ttl` was set neither as a flag nor in the environment.
     #[arg(skip)]
     pub is_ttl_default: bool,
@@ -275,6 +278,20 @@ pub struct AppArgs {
     /// so a handover takes up to 0.9 x ttl.
     #[arg(long, value_name = "PATH", env = "REDLEADER_LEADERSHIP_FILE", hide_env_values = true)]
     pub leadership_file: Option<String>,
+    /// Maximum time for which a planned handover waits for the app's tasks to finish their jobs (default: 30s).
+    ///
+    /// It applies to `resign`, `drain --handover`, a rollout and SIGTERM, and to tasks that ask /leader with
+    /// `finish=true`. The replica leads and serves meanwhile. 0s does not wait. CMD has `--stop-timeout` instead.
+    #[arg(long, value_name = "DURATION")]
+    #[arg(env = "REDLEADER_FINISH_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
+    pub finish_timeout: Option<String>,
+    /// Maximum time that a planned handover adds to the drain timeout (default: no limit).
+    ///
+    /// The app's tasks use it first, and requests that may write get the rest. Set it if the termination grace period
+    /// does not cover both waits.
+    #[arg(long, value_name = "DURATION")]
+    #[arg(env = "REDLEADER_HANDOVER_BUDGET", hide_env_values = true, allow_hyphen_values = true)]
+    pub handover_budget: Option<String>,
     /// True if `--app-detect` was set neither as a flag nor in the environment.
     #[arg(skip)]
     pub is_detect_default: bool,
@@ -376,7 +393,8 @@ pub struct ProxyArgs {
     /// Maximum time for which a step-down waits for requests in flight (default: the stop timeout).
     ///
     /// All other clients wait meanwhile. CMD then gets its stop signal and its whole `--stop-timeout`, in which open
-    /// requests continue. Without CMD, they are cut.
+    /// requests continue. Without CMD, they are cut. If neither timeout is set, a planned handover without CMD or hooks
+    /// waits up to 30s for a request that may write, such as a POST.
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_PROXY_DRAIN_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
     pub proxy_drain_timeout: Option<String>,

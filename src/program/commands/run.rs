@@ -38,6 +38,7 @@ use crate::program::commands::connect;
 use crate::program::config::{Config, Listen, ShutdownTimes};
 use crate::program::http::{self, Endpoints, Reporter};
 use crate::program::kubernetes::{Publishing, Settings};
+use crate::program::planned_handover::PlannedHandover;
 use crate::program::proxy::Proxy;
 use crate::program::supervisor::{
     Inherited, Programs, StopSignals, Suspension, end_on_panic, is_job, kill_group_at_once, step_down_if_stalled,
@@ -154,11 +155,14 @@ fn create_election(
     let findings = SharedFindings::default();
     election.set_findings(findings.clone());
 
+    let planned_handover =
+        PlannedHandover::new(config.planned_handover, watch.clone(), findings.clone(), requests.clone());
     let reporter = Reporter::new(replica.clone()).with_child(!config.promises_validity());
     let endpoints = Endpoints {
         watch,
         promisor: election.promisor(),
         findings,
+        planned_handover,
         named_work: NamedWork::default(),
         metrics,
         reporter,
@@ -229,6 +233,7 @@ fn start_auto_handover(
         service: publishing.and_then(Publishing::service),
         watch: endpoints.watch.clone(),
         findings: endpoints.findings.clone(),
+        planned_handover: endpoints.planned_handover.clone(),
         requests: endpoints.requests.clone(),
         metrics: endpoints.metrics.clone(),
     };

@@ -62,6 +62,7 @@ pub(super) fn settings(
         peer_address: peer_address?,
         max_connections: max_connections?,
         drain_timeout: drain_timeout.or(timing.map(Timing::stop_timeout))?,
+        write_timeout: None,
         routing_delay: routing_delay?,
         forwarded_for: forwarded_for?,
     })

@@ -12,11 +12,12 @@ use crate::program::config::error_list::{Checked, ConfigError, ConfigErrors, Fro
 use crate::program::config::kubernetes::{self, Pod};
 use crate::program::config::target::{Target, TargetParts};
 use crate::program::config::value::{self, Listen};
-use crate::program::config::wrapper;
 use crate::program::config::{app, checks, endpoints, priority, proxy, sidecar};
+use crate::program::config::{planned_handover, wrapper};
 use crate::program::http::ControlAddress;
 use crate::program::kubernetes::Settings;
 use crate::program::output::log::{LogFormat, LogSettings};
+use crate::program::planned_handover::Limits;
 use crate::program::supervisor::Work;
 use redleader_core::name::Identity;
 use redleader_core::reply::Token;
@@ -57,6 +58,8 @@ pub struct Config {
     pub watched_app: WatchedApp,
     /// The wait of `drain --handover` and `/drained`.
     pub routing_delay: Duration,
+    /// The limits of a planned handover's waits.
+    pub planned_handover: Limits,
     /// The child process and the hooks.
     pub work: Work,
     /// The environment for `release-lock`, or `None` if the settings cannot be passed to another process.
@@ -93,6 +96,8 @@ impl Config {
         let control = endpoints::control(&args.endpoints, Some(std::process::id()), &mut errors);
         let routing_delay = proxy::routing_delay(&args.proxy, &mut errors);
         let proxy = proxy::settings(&args.proxy, timing, routing_delay, &mut errors);
+        let proxy = proxy.map(|proxy| planned_handover::with_write_timeout(proxy, args));
+        let planned_handover = planned_handover::limits(args, &mut errors);
 
         let stop_timeout = timing.map(Timing::stop_timeout).unwrap_or_default();
         let work = Work::read(&args.work, &mut errors);
@@ -122,6 +127,7 @@ impl Config {
                 proxy,
                 watched_app: watched_app?,
                 routing_delay: routing_delay?,
+                planned_handover,
                 work: work?,
                 log: log?,
                 release_settings: nodes.pass_on(&args.target.redis, args.release_settings.clone()).ok(),

@@ -39,7 +39,8 @@ impl ShutdownTimes {
         let exit_delay = timing.handover_delay();
         let rest = shutdown_without_work(config) + exit_delay;
         let drain = config.proxy.as_ref().map(|proxy| proxy.drain_timeout);
-        let whole_drain = drain.map_or(Duration::ZERO, |drain| drain + WORK_LIMIT);
+        let longest_drain = config.proxy.as_ref().map(|proxy| proxy.write_timeout.unwrap_or(proxy.drain_timeout));
+        let whole_drain = longest_drain.map_or(Duration::ZERO, |drain| drain + WORK_LIMIT);
         let stop_plan = has_programs.then(|| stop_plan(config, whole_drain + rest));
         let hook = stop_plan.as_ref().map_or(Duration::ZERO, StopPlan::hook_timeout);
         let children = stop_plan.map_or(Duration::ZERO, |_| timing.stop_timeout() + hook);
@@ -48,7 +49,9 @@ impl ShutdownTimes {
         let app = &config.watched_app;
         let handover = drain.map_or(Duration::ZERO, |drain| timing.ttl() + drain + children);
         let has_start = drain.is_some() && app.startup() != Startup::Unobserved;
-        let at_stop = if has_start { handover + app.grace } else { handover };
+        // A stopping standby passes on the responses for which the leader's step-down waits.
+        let longest_handover = longest_drain.map_or(Duration::ZERO, |drain| timing.ttl() + drain + children);
+        let at_stop = if has_start { longest_handover + app.grace } else { longest_handover };
         // The leader may have a startup check although this replica has none.
         let hold = HoldLimits { handover, start: app.grace, at_stop, ttl: timing.ttl() };
         // With a label, the pod's `preStop` hook has waited for the Service before SIGTERM.
@@ -58,6 +61,7 @@ impl ShutdownTimes {
 
         let promised = if config.promises_validity() { timing.validity() } else { Duration::ZERO };
         let stops_within = stop_plan.as_ref().map_or(rest, StopPlan::max_shutdown).max(promised.max(proxy) + rest);
+        let stops_within = config.planned_handover.longest_wait() + stops_within;
         let release = timing.node_timeout() * 2;
         let timeout = step_down + timing.handover_delay() + timing.ttl() + release + HANG_LIMIT + proxy;
         Self { stop_plan, step_down, hold, accept_for, exit_delay, stops_within, timeout }

@@ -24,6 +24,7 @@ use crate::backend::redis::node::subscription::callee::ElectionNodes;
 use crate::backend::redis::node::subscription::roll_call;
 use crate::driver::requests::NotTaken;
 use crate::input::{duration, user_text};
+use crate::program::planned_handover::Start;
 use redleader_core::event::StepDown;
 use redleader_core::name::Identity;
 use redleader_core::request::{LOWEST_PRIORITY_FOR, Request};
@@ -188,7 +189,12 @@ async fn resign(
         (Some(cooldown), None) => Request::Resign { reason: StepDown::Resign, cooldown },
         (Some(cooldown), Some(to)) => Request::HandOver { to, cooldown },
     };
-    send(&endpoints, request, &format!("stepping down{successor}; {then}"))
+    match endpoints.planned_handover.start(request) {
+        Start::Now(request) => send(&endpoints, request, &format!("stepping down{successor}; {then}")),
+        Start::AfterTasks => {
+            line(StatusCode::ACCEPTED, format_args!("stepping down{successor} after the app's tasks; {then}"))
+        }
+    }
 }
 
 /// Returns the rejection message if the successor is definitely not running.
@@ -214,12 +220,19 @@ fn drain(endpoints: &Endpoints) -> Response {
 }
 
 async fn hand_over(State(endpoints): State<Arc<Endpoints>>) -> Response {
-    for request in [Request::Drain, Request::Resign { reason: StepDown::Resign, cooldown: Duration::ZERO }] {
-        let response = send(&endpoints, request, "");
-        if !response.status().is_success() {
-            return response;
-        }
+    let mut response = send(&endpoints, Request::Drain, "");
+    let resign = Request::Resign { reason: StepDown::Resign, cooldown: Duration::ZERO };
+    if response.status().is_success()
+        && let Start::Now(resign) = endpoints.planned_handover.start(resign)
+    {
+        response = send(&endpoints, resign, "");
     }
+    if !response.status().is_success() {
+        return response;
+    }
+
+    // The routing delay begins only now, because a Service can route to a terminating pod for as long as it leads.
+    endpoints.planned_handover.tasks_ended().await;
     super::handover::wait(&endpoints).await
 }
 

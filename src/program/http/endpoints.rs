@@ -23,6 +23,7 @@ use crate::input::duration;
 use crate::metrics::Metrics;
 use crate::named_work::NamedWork;
 use crate::program::kubernetes::Routing;
+use crate::program::planned_handover::PlannedHandover;
 use crate::program::proxy::Status;
 use crate::replica::app_findings::SharedFindings;
 use redleader_core::leadership::Leadership;
@@ -39,6 +40,8 @@ pub struct Endpoints {
     pub findings: SharedFindings,
     /// The work that the app has named.
     pub named_work: NamedWork,
+    /// The wait for the app's tasks before a planned handover.
+    pub planned_handover: PlannedHandover,
     /// The metrics served on `/metrics`.
     pub metrics: Metrics,
     /// The identity of the replica and its lock, for reports.
@@ -63,7 +66,19 @@ impl Endpoints {
 
     /// Returns the replica's state and its cause in one line.
     pub(super) fn reason(&self, leadership: &Leadership, now: Moment) -> String {
-        reason::describe(&self.watch, leadership, now, &self.findings.current())
+        let reason = reason::describe(&self.watch, leadership, now, &self.findings.current());
+        match self.finish_time_left(leadership, now) {
+            Some(left) => {
+                format!("{reason}; handing over when the app's tasks have ended, within {:.1} s", left.as_secs_f64())
+            }
+            None => reason,
+        }
+    }
+
+    /// Returns the longest remaining wait for the app's tasks, if this replica leads and has announced a handover.
+    pub(super) fn finish_time_left(&self, leadership: &Leadership, now: Moment) -> Option<Duration> {
+        let belief = leadership.belief.as_ref().filter(|belief| belief.over(now).is_none())?;
+        self.planned_handover.time_left(belief.token, now)
     }
 
     /// Builds an informational report, which promises nothing.
@@ -94,7 +109,11 @@ impl Endpoints {
     }
 
     fn report_of(&self, leadership: &Leadership, now: Moment) -> Report {
-        Report { reason: self.reason(leadership, now), ..Report::of(&self.reporter, leadership, now) }
+        Report {
+            reason: self.reason(leadership, now),
+            handover_planned: self.finish_time_left(leadership, now).is_some(),
+            ..Report::of(&self.reporter, leadership, now)
+        }
     }
 }
 

@@ -17,6 +17,8 @@ use crate::clock;
 use crate::driver::publisher::{Publisher, channel};
 use crate::driver::requests::{Requests, Taken};
 use crate::metrics::Metrics;
+use crate::program::planned_handover::PlannedHandover;
+use crate::replica::app_findings::SharedFindings;
 use redleader_core::event::StepDown;
 use redleader_core::leadership::{Belief, Holder, Leadership, State as Phase, Vote};
 use redleader_core::name::{Identity, Owner, Replica};
@@ -60,10 +62,14 @@ impl Server {
         let replica = Replica::parse("job", "pod-1").unwrap();
         let metrics = Metrics::new(&replica, &["a:1", "b:1", "c:1"].map(str::to_owned)).unwrap();
         let reporter = Reporter::new(replica);
+        let findings = SharedFindings::default();
+        let planned_handover =
+            PlannedHandover::new(Default::default(), watch.clone(), findings.clone(), requests.clone());
         let router = router(Endpoints {
             watch,
             promisor: publisher.promisor(),
-            findings: Default::default(),
+            findings,
+            planned_handover,
             named_work: Default::default(),
             metrics,
             reporter,
@@ -253,9 +259,10 @@ async fn each_path_answers_in_each_state() {
 
 #[tokio::test]
 async fn the_report_always_has_every_field() {
-    const FIELDS: [&str; 18] = [
+    const FIELDS: [&str; 19] = [
         "bootId",
         "foreignHolder",
+        "handoverPlanned",
         "holder",
         "holderKind",
         "identity",

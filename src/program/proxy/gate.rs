@@ -17,9 +17,10 @@ use tracing::{error, warn};
 use super::admission::{Admission, Route, WORK_LIMIT, upcoming};
 use super::connect_limit::ConnectLimit;
 use super::connector::Connector;
+use super::context::Context;
 use super::failure::HoldReason;
 use super::greeting::BACKLOG_FULL;
-use super::group::{Group, Phase};
+use super::group::{Group, Overtime, Phase};
 use super::read_limit::ReadLimit;
 use super::settings::Port;
 use super::switch::{AppState, AppWork, Command, GateSwitch, Startup};
@@ -217,11 +218,11 @@ impl Gate {
     }
 
     /// Empties the gate at each step-down.
-    pub(super) async fn close_at_step_downs(&self, timer: &BootTimer, drain_timeout: Duration) {
+    pub(super) async fn close_at_step_downs(&self, timer: &BootTimer, context: &Context) {
         let mut opened = self.switch.opened.subscribe();
         while let Ok(Some(token)) = opened.wait_for(Option::is_some).await.map(|opened| *opened) {
             self.until(timer, token, |belief| belief.stepping_down.is_none().then_some(belief.work_until)).await;
-            self.drain(timer, token, drain_timeout).await;
+            self.drain(timer, token, context).await;
             self.group.enter(Phase::Open);
             self.switch.is_drained.send_replace(true);
             self.switch.opened.send_replace(None);
@@ -229,29 +230,41 @@ impl Gate {
     }
 
     /// Waits for the work of a leadership that is ending. At the drain timeout, CMD gets its stop signal and may finish
-    /// its requests, as under the kubelet. All others are cut then, and every request at its [`cut_time`].
-    async fn drain(&self, timer: &BootTimer, token: Token, drain_timeout: Duration) {
+    /// its requests, as under the kubelet. In a sidecar's planned handover, those that may write continue. All others
+    /// are cut then, and every request at its [`cut_time`].
+    async fn drain(&self, timer: &BootTimer, token: Token, context: &Context) {
         let is_voluntary = |belief: Belief| belief.stepping_down.is_some_and(StepDown::is_voluntary);
-        let follows_command =
-            *self.switch.command.borrow() != Command::Absent && self.watch.belief_of(token).is_some_and(is_voluntary);
+        let is_voluntary = self.watch.belief_of(token).is_some_and(is_voluntary);
+        let follows_command = is_voluntary && *self.switch.command.borrow() != Command::Absent;
         let command_gone = async || if follows_command { self.after_command().await } else { pending().await };
 
-        self.group.follows_command.set(follows_command);
+        let time_for_writes = if is_voluntary { time_for_writes(token, context) } else { None };
+        let overtime = match time_for_writes {
+            _ if follows_command => Overtime::ForCommand,
+            Some(_) => Overtime::ForWrites,
+            None => Overtime::None,
+        };
+
+        self.group.overtime.set(overtime);
         self.group.enter(Phase::Draining);
-        let overdue_at = clock::now() + drain_timeout;
+        let overdue_at = clock::now() + context.settings.drain_timeout;
         tokio::select! {
             () = self.group.emptied() => {}
             () = self.until(timer, token, |belief| Some(cut_time(belief).min(overdue_at))) => {}
             () = command_gone() => {}
         }
 
-        if follows_command && self.group.members() > 0 {
+        if overtime != Overtime::None && self.group.members() > 0 {
             self.group.enter(Phase::Overdue);
             self.switch.is_drained.send_replace(true);
+            let writes_end = time_for_writes.map(|time| overdue_at + time);
+            let end = |belief: &Belief| Some(writes_end.map_or(cut_time(belief), |end| end.min(cut_time(belief))));
             tokio::select! {
                 () = self.group.emptied() => {}
-                () = self.until(timer, token, |belief| Some(cut_time(belief))) => {}
+                () = self.until(timer, token, end) => {}
                 () = command_gone() => {}
+                // A hung app would keep all clients waiting, and still not answer.
+                () = context.findings.failure(), if overtime == Overtime::ForWrites => {}
             }
         }
 
@@ -292,6 +305,13 @@ impl Gate {
             }
         }
     }
+}
+
+/// Returns the time beyond the drain timeout for which requests that may write continue, or `None` unless the step-down
+/// of this leadership is a sidecar's planned handover.
+fn time_for_writes(token: Token, context: &Context) -> Option<Duration> {
+    let overtime = context.settings.write_timeout?.saturating_sub(context.settings.drain_timeout);
+    Some(overtime.min(context.planned_handover.unused_budget(token)?))
 }
 
 /// Returns the last time at which to reset the connections to the app. The kernel sends what it has queued until then,

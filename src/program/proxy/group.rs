@@ -15,10 +15,21 @@ pub(super) enum Phase {
     Open,
     /// Requests finish, streams are closed, and no connection is reused.
     Draining,
-    /// The drain timeout is over. Only requests that have been sent to a CMD continue, until that ends them.
+    /// The drain timeout is over. Only the requests that the [`Overtime`] names continue.
     Overdue,
     /// All connections are reset.
     Cut,
+}
+
+/// The requests that may continue after the drain timeout, if they have been sent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Overtime {
+    #[default]
+    None,
+    /// All of them, until CMD ends them.
+    ForCommand,
+    /// Those with an unsafe method, whatever their response. Cutting one would not end the app's work on it.
+    ForWrites,
 }
 
 /// A set of connections. Each of them watches the phase, and ends itself.
@@ -28,8 +39,8 @@ pub(super) struct Group {
     members: Cell<usize>,
     phase_changed: Notify,
     last_member_left: Notify,
-    /// True in a step-down that leaves it to CMD to end its requests.
-    pub(super) follows_command: Cell<bool>,
+    /// The overtime of the current drain.
+    pub(super) overtime: Cell<Overtime>,
     /// The time until which the app may be working for connections that have already ended.
     pub(super) busy_until: Cell<Moment>,
     /// The number of requests that were cut since the group last reported them.

@@ -16,6 +16,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, Semaphore, watch};
 
 use super::admission::{Admission, Route};
+use super::context::Context;
 use super::failure::{Cause, Failure, HoldReason};
 use super::gate::{Gate, GateError};
 use super::greeting::{self, Peer, PeerConnection, PeerError, Rejection};
@@ -24,46 +25,18 @@ use super::log::{Event, Log};
 use super::lost_streams::LostStreams;
 use super::queue::Queue;
 use super::read_limit::ReadLimit;
-use super::settings::{HoldLimits, Port, Protocol, Settings};
+use super::settings::{Port, Protocol};
 use super::slots::Slots;
 use super::socket::{self, Socket};
 use super::status::Status;
 use super::upstream::{Greeted, Upstream};
 use crate::clock::{self, Moment};
-use crate::driver::requests::Requests;
-use crate::driver::watch::Watch;
-use crate::metrics::proxy::ProxyMetrics;
-use crate::replica::app_findings::SharedFindings;
-use redleader_core::name::Replica;
 use redleader_core::reply::Token;
 
 /// The range of the backoff between two lock checks for held requests, and between two connections for one request.
 pub(super) const MIN_PAUSE: Duration = Duration::from_millis(2);
 pub(super) const MAX_PAUSE: Duration = Duration::from_millis(250);
 const HANDING_OVER: &str = "the leader is handing over, and has not released the lock yet";
-
-/// The proxy's settings, and its handles to the rest of the replica.
-#[derive(Debug)]
-pub(crate) struct Context {
-    /// The ports and the limit of accepted connections.
-    pub settings: Settings,
-    /// The maximum number of outgoing connections.
-    pub max_outgoing: usize,
-    /// This replica.
-    pub replica: Replica,
-    /// The limits for held requests.
-    pub hold: HoldLimits,
-    /// The time for which the ports stay open after a drain has begun.
-    pub accept_for: Duration,
-    /// The election's state.
-    pub watch: Watch,
-    /// The findings about the app, which explain a rejection.
-    pub findings: SharedFindings,
-    /// The channel to the election.
-    pub requests: Requests,
-    /// The proxy's metrics.
-    pub metrics: ProxyMetrics,
-}
 
 /// The leader as far as this replica knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

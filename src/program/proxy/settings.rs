@@ -57,6 +57,8 @@ pub struct Settings {
     pub max_connections: usize,
     /// The time for which a step-down waits for requests in flight.
     pub drain_timeout: Duration,
+    /// The time for which a planned handover waits for a request with an unsafe method, or `None` in a wrapper.
+    pub write_timeout: Option<Duration>,
     /// The time that Services and load balancers need to stop sending connections to this replica.
     pub routing_delay: Duration,
     /// The handling of an existing `X-Forwarded-For` header.

@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 
 use super::admission::{Admission, Route, WORK_LIMIT};
 use super::greeting::Peer;
-use super::group::Phase;
+use super::group::{Overtime, Phase};
 use super::read_limit::ReadLimit;
 use super::settings::Protocol;
 use super::slots::Slot;
@@ -78,28 +78,35 @@ impl Upstream {
 
     /// Waits until the leadership that admitted the connection allows no more time.
     pub(super) async fn cut(&self) -> Cut {
-        self.cut_unless(Phase::Overdue, || false).await
+        self.cut_unless(|| false).await
     }
 
     /// Like [`Upstream::cut`], while this connection's input goes to `client`. A former leader is not silent if the
     /// proxy is waiting for that client instead.
     pub(super) async fn cut_for(&self, client: &Socket) -> Cut {
-        self.cut_in(Phase::Overdue, client).await
-    }
-
-    /// Like [`Upstream::cut_for`], for a request that has been sent. It may continue while CMD stops.
-    pub(super) async fn request_cut_for(&self, client: &Socket) -> Cut {
-        self.cut_in(Phase::Cut, client).await
-    }
-
-    async fn cut_in(&self, phase: Phase, client: &Socket) -> Cut {
         let has_just_read = || client.last_sent().is_some_and(|sent| clock::now().since(sent) < WORK_LIMIT);
-        self.cut_unless(phase, || client.is_blocked() || has_just_read()).await
+        self.cut_unless(|| client.is_blocked() || has_just_read()).await
     }
 
-    async fn cut_unless(&self, phase: Phase, is_client_busy: impl Fn() -> bool) -> Cut {
+    /// Like [`Upstream::cut_for`], for a request that has been sent. It may continue in the drain's overtime.
+    pub(super) async fn request_cut_for(&self, client: &Socket, may_write: bool) -> Cut {
+        let cut = self.cut_for(client).await;
+        let group = self.admission.group();
+        let has_overtime = match group.overtime.get() {
+            Overtime::None => false,
+            Overtime::ForCommand => true,
+            Overtime::ForWrites => may_write,
+        };
+
+        if cut == Cut::StepDown && has_overtime {
+            group.reached(Phase::Cut).await;
+        }
+        cut
+    }
+
+    async fn cut_unless(&self, is_client_busy: impl Fn() -> bool) -> Cut {
         if let Route::App(_) = self.admission.route {
-            self.admission.group().reached(phase).await;
+            self.admission.group().reached(Phase::Overdue).await;
             return Cut::StepDown;
         }
         self.superseded().await;

@@ -72,6 +72,26 @@ fn only_the_leader_exports_named_work_until_the_app_ends_it() {
 
 #[test]
 #[ignore = "needs redis"]
+fn only_a_local_task_makes_a_planned_handover_wait() {
+    const ASK: &str = "/leader?for=2s&promise=0123456789abcdef&finish=true";
+    let nodes = Servers::start(1);
+    let (first, second) = with_standby(&nodes, options(&nodes, "leader"));
+    let announcements = |leader: &Replica| {
+        assert_eq!(leader.command(&["resign", "--for", "1h"]).code, 0);
+        leader.wait_for_message("stepping down", 1, LONG);
+        leader.logged("handover planned: waiting for the app's tasks").len()
+    };
+
+    assert_eq!(through_mesh(&first, &format!("GET {ASK}")).status(), 200);
+    assert_eq!(announcements(&first), 0);
+
+    second.wait_elected(1, LONG);
+    report(&second, ASK);
+    assert_eq!(announcements(&second), 1);
+}
+
+#[test]
+#[ignore = "needs redis"]
 fn the_33rd_name_is_not_monitored_but_its_work_runs() {
     let nodes = Servers::start(1);
     let leader = options(&nodes, "leader").start();
@@ -125,6 +145,8 @@ fn a_malformed_value_is_rejected_and_promises_nothing() {
 
     let too_long = "a".repeat(65);
     for (method, path, error) in [
+        ("GET", "/leader?finish=true".to_owned(), "`finish` needs the parameter `promise`"),
+        ("GET", "/leader?promise=0123456789abcdef&finish=1".to_owned(), "`finish` must be true or false"),
         ("GET", "/leader?promise=short".to_owned(), "`promise` must be 16 to 64"),
         ("GET", format!("/leader?promise={too_long}"), "`promise` must be 16 to 64"),
         ("GET", format!("/leader?work={too_long}&stallsAfter=1s"), "`work` must be 1 to 64"),

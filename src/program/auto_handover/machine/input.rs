@@ -48,6 +48,8 @@ pub(crate) struct Situation {
     pub(crate) is_draining: bool,
     /// True if the replica is draining, or its pod is terminating.
     pub(crate) is_ending: bool,
+    /// True if this leader has announced a handover to its app's tasks.
+    pub(crate) is_handover_planned: bool,
     pub(crate) app: AppCondition,
     /// True if a check or a proxied port shows that the app does not serve.
     pub(crate) has_app_fault: bool,

@@ -18,6 +18,11 @@ pub(crate) enum Trigger {
 }
 
 impl Trigger {
+    /// Returns true if no failure is the cause, so that the app's work may finish first.
+    pub(crate) const fn is_planned(self) -> bool {
+        matches!(self, Self::Rollout)
+    }
+
     /// Returns the label of the metric and the log.
     pub(crate) const fn cause(self) -> HandoverCause {
         match self {

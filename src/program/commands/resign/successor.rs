@@ -5,11 +5,15 @@ use std::time::Duration;
 use crate::clock;
 use crate::program::commands::control;
 use crate::program::http::{ControlAddress, Report};
+use crate::program::output::log;
 use crate::util::backoff::{Backoff, sleep};
 use redleader_core::leadership::State;
 
-/// The total wait without `--timeout`: the default `--stop-timeout` plus [`MAX_VACANCY`].
-const LIMIT: Duration = Duration::from_secs(15);
+/// The wait after the app's tasks, without `--timeout`: the default time of a request that may write, plus
+/// [`MAX_VACANCY`].
+const LIMIT: Duration = Duration::from_secs(35);
+/// The time after which a wait for the app's tasks is explained on stderr.
+const EXPLAIN_AFTER: Duration = Duration::from_secs(1);
 /// The wait after the release, without `--timeout`. With the default TTL, every standby has checked the lock by then.
 const MAX_VACANCY: Duration = Duration::from_secs(5);
 /// The range of the backoff for polling the replica.
@@ -35,6 +39,7 @@ pub(super) async fn follow(control: &ControlAddress, before: &Report, timeout: O
     let began = clock::now();
     let mut deadline = began + timeout.unwrap_or(LIMIT);
     let mut backoff = Backoff::new(MIN_PAUSE);
+    let mut has_explained = false;
 
     loop {
         sleep(backoff.pause(MAX_PAUSE)).await;
@@ -47,6 +52,16 @@ pub(super) async fn follow(control: &ControlAddress, before: &Report, timeout: O
         }
 
         let now = clock::now();
+        if last.handover_planned {
+            // The replica limits this wait itself.
+            if timeout.is_none() {
+                deadline = now + LIMIT;
+            }
+            if !has_explained && now.since(began) >= EXPLAIN_AFTER {
+                has_explained = true;
+                log::print(&last.reason);
+            }
+        }
         if now >= deadline {
             return End::TimedOut(last, now.since(began));
         }

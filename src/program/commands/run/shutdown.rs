@@ -82,6 +82,9 @@ pub(super) async fn supervise(
     if let Some(pod_termination) = pod_termination {
         pod_termination.outlive_app(&app_ports).await.map_err(|err| RunError::System("a timer", err))?;
     }
+    if endpoints.planned_handover.announce() {
+        endpoints.planned_handover.tasks_ended().await;
+    }
 
     let election = async {
         if let Some(proxy) = proxy {

@@ -28,6 +28,8 @@ pub(super) enum QueryError {
     Name,
     #[error("`{0}` {1}")]
     Duration(&'static str, DurationError),
+    #[error("`finish` must be true or false")]
+    Finish,
     #[error("`stallsAfter` must be longer than 0s")]
     NoLimit,
     #[error("`{0}` needs the parameter `{1}` too")]
@@ -40,6 +42,8 @@ pub(super) enum QueryError {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Ask {
     pub(super) promise: Option<PromiseId>,
+    /// True if a planned handover should wait for this promise.
+    pub(super) finish: bool,
     pub(super) work: Option<WorkReport>,
 }
 
@@ -53,7 +57,12 @@ impl Ask {
             (Some(_), Some(Duration::ZERO), _) => return Err(QueryError::NoLimit),
             (Some(name), Some(stalls_after), progress) => Some(WorkReport { name, stalls_after, progress }),
         };
-        Ok(Self { promise: promise(uri)?, work })
+
+        let finish = parameter(uri, "finish").map_or(Ok(false), |text| text.parse().or(Err(QueryError::Finish)))?;
+        match promise(uri)? {
+            None if finish => Err(QueryError::Needs("finish", "promise")),
+            promise => Ok(Self { promise, finish, work }),
+        }
     }
 }
 

@@ -16,6 +16,7 @@ use super::wire::Wire;
 use crate::clock;
 use crate::program::proxy::admission::WORK_LIMIT;
 use crate::program::proxy::delivery::{self, Output};
+use crate::program::proxy::group::Overtime;
 use crate::program::proxy::upstream::Cut;
 use crate::util::backoff::sleep;
 
@@ -29,7 +30,7 @@ const DISCARD_LIMIT: usize = 1024 * 1024;
 pub(super) enum Stage {
     Head,
     Body,
-    /// A body of type `text/event-stream`, which has no end that a step-down could wait for.
+    /// A body of type `text/event-stream`, which after a safe method has no end that a step-down could wait for.
     EventStream,
 }
 
@@ -74,6 +75,10 @@ impl Exchange<'_> {
             },
             interruption = self.interruption(stage) => Err(interruption),
         }
+    }
+
+    fn may_write(&self) -> bool {
+        !self.method.is_safe()
     }
 
     /// Returns true if a part of the request has not been written yet.
@@ -121,7 +126,7 @@ impl Exchange<'_> {
             upload = uploaded => Ok(upload),
             () = server.closed() => Ok(Upload::GivenUp),
             _ = not_read => Ok(Upload::GivenUp),
-            cut = self.server.upstream.request_cut_for(&self.client.socket) => Err(cut),
+            cut = self.server.upstream.request_cut_for(&self.client.socket, self.may_write()) => Err(cut),
         }
     }
 
@@ -129,7 +134,7 @@ impl Exchange<'_> {
     pub(super) async fn interruption(&self, stage: Stage) -> Interruption {
         tokio::select! {
             biased;
-            cut = self.server.upstream.request_cut_for(&self.client.socket) => Interruption::Cut(cut),
+            cut = self.server.upstream.request_cut_for(&self.client.socket, self.may_write()) => Interruption::Cut(cut),
             interruption = self.follow_client(stage) => interruption,
             () = self.event_stream_drained(), if stage == Stage::EventStream => Interruption::Cut(Cut::Stream),
         }
@@ -200,6 +205,11 @@ impl Exchange<'_> {
     async fn event_stream_drained(&self) {
         let upstream = &self.server.upstream;
         upstream.draining().await;
+        // The stream that answers a POST is that request's result, as with an LLM, and not a subscription.
+        if self.may_write() && upstream.admission.group().overtime.get() == Overtime::ForWrites {
+            return pending().await;
+        }
+
         if let Some(last_sent) = upstream.socket.last_sent() {
             sleep((last_sent + WORK_LIMIT).since(clock::now())).await;
         }

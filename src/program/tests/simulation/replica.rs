@@ -8,6 +8,7 @@ use super::pod::{AppPhase, PodFacts};
 use super::pod_object::TERMINATION_GRACE;
 use super::setup::Setup;
 use super::sidecar::Sidecar;
+use super::task::Task;
 use crate::clock::Moment;
 use redleader_core::reply::Token;
 use redleader_core::request::Request;
@@ -36,13 +37,14 @@ pub(super) struct Replica {
     pub(super) pod: PodFacts,
     /// The process, unless it has been killed.
     pub(super) sidecar: Option<Sidecar>,
+    pub(super) task: Task,
     kubelet: Kubelet,
     pub(super) shutdown: Shutdown,
 }
 
 impl Replica {
     pub(super) fn new(pod: PodFacts) -> Self {
-        Self { pod, sidecar: None, kubelet: Kubelet::default(), shutdown: Shutdown::Graceful }
+        Self { pod, sidecar: None, task: Task::None, kubelet: Kubelet::default(), shutdown: Shutdown::Graceful }
     }
 
     /// Returns the token of the replica's leadership, unless that has begun to end.
@@ -50,7 +52,7 @@ impl Replica {
         self.sidecar.as_ref()?.token(now)
     }
 
-    pub(super) fn send(&mut self, request: &Request, now: Moment) {
+    fn send(&mut self, request: &Request, now: Moment) {
         if let Some(sidecar) = &mut self.sidecar {
             sidecar.election.send(request, now);
         }
@@ -83,6 +85,8 @@ impl Replica {
                 sidecar.election.send(if self.pod.is_draining() { &Request::Drain } else { &Request::Undrain }, now);
             }
             sidecar.observe(&mut self.pod, now);
+            self.task.advance(&self.pod, sidecar, now);
+            sidecar.continue_handover(now);
         }
         self.pod.app != before
     }

@@ -8,6 +8,7 @@ use super::limit::Limit;
 use super::past::{Past, Scene};
 use super::pod::PodFacts;
 use super::symptom::Symptom;
+use super::task::Task;
 use super::trace::Sample;
 use super::verdict::{Property, Violation};
 
@@ -28,7 +29,9 @@ pub(super) fn may_have_successor(scene: Scene<'_>) -> bool {
 
 /// Checks a leadership that goes on.
 pub(super) fn check(scene: Scene<'_>) -> Result<Option<Limit>, Violation> {
-    if !scene.setup.has_revision() {
+    // `finishing` has the bound of the wait for a task.
+    let is_finishing = matches!(scene.replicas[scene.term.replica].task, Task::Finishing { .. });
+    if !scene.setup.has_revision() || is_finishing {
         return Ok(None);
     }
 

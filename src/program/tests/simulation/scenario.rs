@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::bounds::SERVES_BEFORE_ROLLOUT;
 use super::fault::Fault;
+use super::finishing::{Finishing, Occasion};
 use super::limit::Limit;
 use super::replica::Shutdown;
 use super::setup::{Check, SHORT_GRACE, SLOW_START, Setup};
@@ -76,6 +77,8 @@ pub(super) enum Scenario {
         defect: Option<Fault>,
         disturbance: Disturbance,
     },
+    /// A planned handover waits for a task.
+    Finishing(Finishing),
     /// For an hour, each pod has the fault whenever it gets traffic.
     FollowsTraffic(Fault),
     /// For an hour, no pod is Ready, with a short app grace.
@@ -107,6 +110,8 @@ impl Scenario {
         if setup.allows_revision() && setup.has_selector == setup.reads_status() {
             all.extend(Self::rollouts(setup));
         }
+
+        all.extend(Finishing::all(setup).into_iter().map(Self::Finishing));
 
         // Only the selector causes the handovers that these count.
         if setup.has_selector && setup.has_probes {
@@ -143,13 +148,16 @@ impl Scenario {
             Self::InSuccessor(_) => Setup { replicas: 3, has_priorities: true, ..setup },
             Self::NeverReady | Self::Deletion(_) => Setup { app_grace: SHORT_GRACE, ..setup },
             Self::Restart { .. } => Setup { app_start: SLOW_START, ..setup },
-            Self::Rollout { .. } => Setup { replicas: 3, adds_revision: true, ..setup },
+            Self::Rollout { .. } | Self::Finishing(Finishing { occasion: Occasion::Rollout, .. }) => {
+                Setup { replicas: 3, adds_revision: true, ..setup }
+            }
             Self::InLeader(_)
             | Self::InAll(_)
             | Self::InAllAfterResign(_)
             | Self::Blips
             | Self::StandbyDeletion
             | Self::StalledKubelet(_)
+            | Self::Finishing(_)
             | Self::FollowsTraffic(_) => setup,
         }
     }
@@ -204,6 +212,14 @@ impl Scenario {
                 world.run(FAULT_LASTS)?;
             }
             Self::Rollout { defect, disturbance } => return rollout(world, leader, defect, disturbance),
+            Self::Finishing(finishing) => {
+                finishing.play(world, leader)?;
+                world.run(FAULT_LASTS)?;
+                // The revisions of an unfinished rollout would take turns at the last `resign`.
+                if finishing.occasion == Occasion::Rollout {
+                    return Ok(());
+                }
+            }
             Self::FollowsTraffic(fault) => {
                 world.follow_traffic(fault, FLAP_LASTS);
                 world.run(HOUR)?;

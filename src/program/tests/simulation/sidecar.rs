@@ -21,7 +21,7 @@ use crate::program::app_health::container_probes::ProbeResult;
 use crate::program::app_health::detection::Detection;
 use crate::program::app_health::machine::{Action, HealthMachine, Observation, ReplicaState};
 use crate::program::app_health::presence::Presence;
-use crate::program::app_health::readiness::{AppCondition, AppReadiness};
+use crate::program::app_health::readiness::AppCondition;
 use crate::program::auto_handover::Rules;
 use crate::program::auto_handover::machine::{Handover, HandoverMachine, Holder, Report, Situation};
 use crate::program::config::Config;
@@ -29,6 +29,7 @@ use crate::program::kubernetes::AppContainer;
 use crate::program::kubernetes::last_reply::LastReply;
 use crate::program::kubernetes::membership_tracker::{Answers, MembershipTracker};
 use crate::program::kubernetes::pod::Pod;
+use crate::program::planned_handover::plan::{Announcement, Plan, Step};
 use crate::replica::app_findings::AppFindings;
 use crate::replica::replica_info::ReplicaInfo;
 use redleader_core::api_code::Code;
@@ -73,6 +74,7 @@ pub(super) struct Sidecar {
     /// The time at which the GET in flight fails. The task of the handovers waits for it.
     get_fails_at: Option<Moment>,
     findings: AppFindings,
+    pub(super) plan: Plan,
 }
 
 impl Sidecar {
@@ -105,6 +107,7 @@ impl Sidecar {
             tracker: config.kubernetes.as_ref().and_then(MembershipTracker::of),
             get_fails_at: None,
             findings: AppFindings::default(),
+            plan: Plan::new(config.planned_handover),
             ready,
         }
     }
@@ -157,6 +160,26 @@ impl Sidecar {
         if now >= self.next_detection {
             self.detect(pod, now);
             self.next_detection = now + self.detection.interval();
+        }
+    }
+
+    pub(super) fn is_handover_planned(&self, now: Moment) -> bool {
+        self.token(now).is_some_and(|token| self.plan.time_left(token, now).is_some())
+    }
+
+    /// Sends a request to the election after the app's tasks.
+    pub(super) fn plan_handover(&mut self, request: Request, now: Moment) {
+        let announcement = self.token(now).map(|token| self.plan.announce(token, self.findings.is_failing(), now));
+        match announcement {
+            None | Some(Announcement::Needless) => self.election.send(&request, now),
+            Some(Announcement::First { .. } | Announcement::Repeated) => self.plan.defer(request),
+        }
+    }
+
+    pub(super) fn continue_handover(&mut self, now: Moment) {
+        let step = self.plan.advance(self.token(now), self.findings.is_failing(), now);
+        if let Step::Proceed { request: Some(request), .. } = step {
+            self.election.send(&request, now);
         }
     }
 
@@ -227,8 +250,7 @@ impl Sidecar {
             self.apply(Observation::DetectedUnready(is_unready), now);
         }
         self.condition.update(assessment.readiness, assessment.finding, now);
-        self.findings.detection.is_ready = assessment.readiness == AppReadiness::Ready;
-        assessment.unready_reason.apply(&mut self.findings.detection.unready);
+        assessment.report(&mut self.findings.detection);
     }
 
     fn probe(&mut self, facts: &PodFacts, runs_probes: bool, now: Moment) -> Option<ProbeResult> {
@@ -263,7 +285,12 @@ impl Sidecar {
         self.handovers = Some(machine);
 
         let handover = handover?;
-        self.election.send(&Request::Yield { to: handover.to.clone() }, now);
+        let request = Request::Yield { to: handover.to.clone() };
+        if handover.trigger.is_planned() {
+            self.plan_handover(request, now);
+        } else {
+            self.election.send(&request, now);
+        }
         Some(handover)
     }
 
@@ -310,6 +337,7 @@ impl Sidecar {
             holder,
             is_draining: self.election.leadership.draining,
             is_ending: self.replica_state(now).is_ending,
+            is_handover_planned: self.is_handover_planned(now),
             app: self.condition,
             has_app_fault: self.health.explanation(now).is_some(),
             pod: self.with_answers(|tracker, answers| tracker.membership(answers, now)).flatten(),

@@ -20,6 +20,8 @@ pub(super) enum Property {
     RollsOut,
     /// Without a fault, `resign` moves the lock to a standby that is not suspect.
     ResignMoves,
+    /// A planned handover serves until the task has ended or the finish timeout is over, and no longer.
+    JobFinishes,
     /// Handovers with the cause `unreachable` are rare.
     HandoverRate,
     /// A leader reports itself unready if its pod lacks a label or condition, and not while it serves. No replica

@@ -212,13 +212,20 @@ impl<'a> World<'a> {
     }
 
     fn send_resign(&mut self, leader: usize, to: Option<usize>) -> Verdict {
+        self.request_resign(leader, to);
+        self.run(RESIGN_TAKES)
+    }
+
+    /// Runs `resign` on a leader, without waiting for the result.
+    pub(super) fn request_resign(&mut self, leader: usize, to: Option<usize>) {
         let to = to.map(|to| Identity::parse(&self.replicas[to].pod.name.to_string()).unwrap());
         self.log(leader, to.as_ref().map_or_else(|| "resign".to_owned(), |to| format!("resign --to {to}")));
 
         self.checker.note_resign_of(leader);
         self.checker.note_change(self.now);
-        self.replicas[leader].send(&Request::Yield { to }, self.now);
-        self.run(RESIGN_TAKES)
+        if let Some(sidecar) = &mut self.replicas[leader].sidecar {
+            sidecar.plan_handover(Request::Yield { to }, self.now);
+        }
     }
 
     pub(super) fn run(&mut self, time: Duration) -> Verdict {
