@@ -79,7 +79,7 @@ pub fn measure() -> Text {
     let body = format!(
         "\
 A handover lasts from the request to resign until the successor's task begins, with the default timers.
-The task only waits for its cancellation, and has `fast_handover` and `stalls_after` in this build.
+The task only waits for its cancellation, and has `fast_handover` and `stalls_after`.
 The holder of the advisory lock unlocks it at a signal, while its successor blocks in `pg_advisory_lock`.
 
 {}

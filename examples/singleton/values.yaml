@@ -11,5 +11,7 @@ app:
     exec: {command: ["true"]}
     initialDelaySeconds: 15
 
-# WORK_SECONDS of fenced.py, and 30 s for the sidecar's shutdown.
+# WORK_SECONDS of fenced.py, so that a planned handover lets a run finish.
+finishTimeout: 10m
+# The same time, and 30 s for the sidecar's shutdown.
 terminationGracePeriodSeconds: 630

@@ -1,21 +1,20 @@
 """One call of a coroutine, and its repeated cancellation."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
-from contextvars import ContextVar
 from typing import Any
 
 from ._election import Election
-
-_current: ContextVar[AsyncioCall] = ContextVar("redleader_call")
+from ._executors import follow_submissions
 
 
 class AsyncioCall:
     """A call in the current asyncio task. Only the thread of the event loop may use it.
 
     A second cancellation makes asyncio.wait stop waiting for its subtasks, which would then work on alongside the
-    successor. Those subtasks are therefore cancelled too, and the call lasts until they have ended.
+    successor. Those subtasks are therefore cancelled too, and the call lasts until they have ended. It also lasts
+    until the functions that it has given to executors have returned.
     """
 
     def __init__(self, election: Election) -> None:
@@ -31,13 +30,17 @@ class AsyncioCall:
         return self._task.done()
 
     async def run(self, task: Callable[[int], Awaitable[object]], token: int) -> None:
-        _current.set(self)
+        submitted = follow_submissions()
         try:
             await task(token)
         finally:
-            while not all(subtask.done() for subtask in self._subtasks):
-                with suppress(asyncio.CancelledError):
-                    await asyncio.wait(self._subtasks)
+            await _outlast(self._subtasks)
+            # A background task that outlives the call may submit more, which no longer belongs to it.
+            functions = [asyncio.wrap_future(function) for function in submitted.copy()]
+            await _outlast(functions)
+            for function in functions:
+                # asyncio would log an exception that nothing has retrieved from this copy.
+                _ = function.cancelled() or function.exception()
 
     def cancel(self) -> None:
         if self._is_cancelled and not self.has_ended():
@@ -49,6 +52,19 @@ class AsyncioCall:
         self._task.cancel()
 
     def _waits_for(self, task: asyncio.Task[Any]) -> bool:
-        # Every way to wait for a task adds a callback with the waiter's context, which no public function reveals.
-        callbacks = getattr(task, "_callbacks", None) or ()
-        return task is not self._task and any(context.get(_current) is self for _, context in callbacks)
+        """Returns true if the call awaits the task, also through other tasks. A mere callback does not count."""
+        graph = asyncio.capture_call_graph(task, limit=0)
+        waiters = list(graph.awaited_by) if graph else []
+        while waiters:
+            waiter = waiters.pop()
+            if waiter.future is self._task:
+                return True
+            waiters.extend(waiter.awaited_by)
+        return False
+
+
+async def _outlast(futures: Collection[asyncio.Future[Any]]) -> None:
+    """Waits for the futures, also for those that are added meanwhile, and ignores cancellations."""
+    while not all(future.done() for future in futures):
+        with suppress(asyncio.CancelledError):
+            await asyncio.wait(futures)

@@ -31,8 +31,9 @@ async def async_while_leading(
 
     With stalls_after, the sidecar reports a stall if the task does not call progress(name) for so many seconds.
     fast_handover=True declares that none of the task's work outlives it, so its successor may start as soon as it ends.
+    A planned handover then cancels the task first, and gives it the sidecar's --finish-timeout to end.
 
-    A cancellation does not stop asyncio.to_thread or sync_to_async, so blocking work needs start_while_leading.
+    A cancellation does not stop asyncio.to_thread or sync_to_async, so the task counts as running until they return.
     """
     if not callable(task):
         raise TypeError("task must be an async def that takes the token: pass the function, and do not call it")

@@ -66,6 +66,8 @@ class Request(NamedTuple):
     # The time since the last progress, if there has been any.
     progress_age: float | None
     promise: Promise | None = None
+    # True if a planned handover should wait for the promise before it begins.
+    finish: bool = False
 
 
 class Answer(NamedTuple):
@@ -75,6 +77,8 @@ class Answer(NamedTuple):
     valid_until: float
     # True if the sidecar has reported all the validity that the work needs.
     is_sufficient: bool
+    # True if this replica hands over as soon as its tasks have ended.
+    is_handover_planned: bool = False
 
 
 NOT_LEADING = Answer(None, -math.inf, False)

@@ -112,6 +112,8 @@ class Supervisor:
         self._lock = threading.Lock()
         self._latest = NOT_LEADING
         self._call: Call | None = None
+        # True while a planned handover waits for this task, which must then end and not begin again.
+        self._is_awaited = False
 
         if state_of(_Supervisors).by_key.setdefault(self._key, self) is not self:
             raise RuntimeError(
@@ -154,6 +156,8 @@ class Supervisor:
             answer = self._latest
             if answer.token is None or answer.valid_until - now <= _START_VALIDITY or now < self._next_call:
                 return None
+            if self._is_awaited:
+                return None
 
             self._next_call = now + _CALL_INTERVAL
             self._call = Call(answer.token, answer.valid_until)
@@ -174,8 +178,12 @@ class Supervisor:
     def end_call(self, call: Call) -> None:
         call.has_ended = True
         call.watcher.notify()
-        if self._fast_handover and self._latest.token is None:
+        if self._fast_handover and self._is_leaving():
             self._asker.notify()
+
+    def _is_leaving(self) -> bool:
+        """Returns true if no further call begins in the latest leadership."""
+        return self._latest.token is None or self._is_awaited
 
     # The watching thread
 
@@ -202,14 +210,15 @@ class Supervisor:
             if call.is_cancelled:
                 # A pause of the process gives the task no time to stop, so it hardly counts.
                 stop_time_left -= min(now - ticked_at, 2 * _TICK)
-            elif self.stop_reason() or answer.token != call.token or exit_at - now <= lead_time:
+            elif self.stop_reason() or self._is_awaited or answer.token != call.token or exit_at - now <= lead_time:
                 call.is_cancelled = True
                 cancel()
             ticked_at = now
             if stop_time_left > 0:
                 continue
 
-            self.election.note_overdue(self.work.name)
+            if not self._is_awaited:
+                self.election.note_overdue(self.work.name)
             exit_in = max(exit_at - now, stop_time_left + repeat_time)
             if exit_in <= 0:
                 self.election.abort(self.work.name)
@@ -244,7 +253,7 @@ class Supervisor:
 
     def _refresh(self) -> None:
         self._ask()
-        if self._latest.token is None and (promise := self._give_up_promise()):
+        if self._is_leaving() and (promise := self._give_up_promise()):
             self.election.report_done(withdraw=promise, forget=None)
 
     def _ask(self) -> None:
@@ -256,19 +265,34 @@ class Supervisor:
         if self._fast_handover:
             self.election.subscribe(self._asker.notify)
 
-        progressed_at = self.progressed_at
-        progress_age = None if progressed_at is None else _clock.now() - progressed_at
-        promise = self._promise if self._fast_handover else None
-        answer = self.election.ask(Request(self.work, _TASK_VALIDITY, _START_VALIDITY, progress_age, promise))
+        request = self._next_request()
+        answer = self.election.ask(request)
         if answer is None:
             return  # the last answer stays valid
 
-        if promise is not None and answer.token is not None:
-            promise.token = answer.token
-        has_changed = answer.token != self._latest.token
-        self._latest = answer
+        if request.promise is not None and answer.token is not None:
+            request.promise.token = answer.token
+        is_awaited = self._fast_handover and answer.is_handover_planned
+        has_changed = answer.token != self._latest.token or is_awaited != self._is_awaited
+        with self._lock:
+            self._is_awaited = is_awaited
+            self._latest = answer
         if has_changed:
             self._notify()
+
+    def _next_request(self) -> Request:
+        progressed_at = self.progressed_at
+        progress_age = None if progressed_at is None else _clock.now() - progressed_at
+        if not self._fast_handover:
+            return Request(self.work, _TASK_VALIDITY, _START_VALIDITY, progress_age)
+
+        # The handover proceeds when the last promise has ended, so a task that has ended makes no new one.
+        if self._is_awaited and not self.is_calling():
+            return Request(self.work, 0, 0, progress_age)
+
+        # An app that is stopping no longer serves, so its clients would wait for as long as the task.
+        finish = self.stop_reason() is None
+        return Request(self.work, _TASK_VALIDITY, _START_VALIDITY, progress_age, self._promise, finish)
 
     def _give_up_promise(self) -> Promise | None:
         """Returns the promise if it may be withdrawn, after making sure that no call relies on it, or ever will."""

@@ -30,6 +30,7 @@ def while_leading(
 
     With stalls_after, the sidecar reports a stall if the task does not call progress(name) for so many seconds.
     fast_handover=True declares that none of the task's work outlives it, so its successor may start as soon as it ends.
+    A planned handover then cancels the task first, and gives it the sidecar's --finish-timeout to end.
 
     Subprocesses, and C calls that hold the GIL, need redleader's process wrapper.
     """

@@ -152,3 +152,52 @@ impl fmt::Display for Ticks {
         write!(f, "{} runs in {periods} periods, {} doubled, {lost} lost", self.0.len(), self.doubled())
     }
 }
+
+/// The time in which one run of the job has worked, in seconds on the monotonic clock.
+#[derive(Clone, Copy, Debug)]
+pub struct Run {
+    pub pid: u32,
+    pub began: f64,
+    pub last_heartbeat: f64,
+}
+
+impl Run {
+    pub fn duration(self) -> Duration {
+        Duration::from_secs_f64(self.last_heartbeat - self.began)
+    }
+}
+
+/// The runs of the job on all replicas, in the order of their starts.
+#[derive(Debug)]
+pub struct Runs(pub Vec<Run>);
+
+impl Runs {
+    /// Reads the lines `busy BEGAN NOW PID` among these.
+    pub fn parse(lines: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let mut runs = BTreeMap::new();
+        for line in lines {
+            if let ["busy", began, now, pid] = Vec::from_iter(line.as_ref().split(' '))[..] {
+                let run = Run {
+                    pid: pid.parse().unwrap(),
+                    began: began.parse().unwrap(),
+                    last_heartbeat: now.parse().unwrap(),
+                };
+                runs.insert((run.pid, began.to_owned()), run);
+            }
+        }
+
+        let mut runs = Vec::from_iter(runs.into_values());
+        runs.sort_by(|left, right| left.began.total_cmp(&right.began));
+        Self(runs)
+    }
+
+    /// Returns the first two runs that have worked at the same time.
+    pub fn overlap(&self) -> Option<[Run; 2]> {
+        self.0.array_windows().find(|[earlier, later]| later.began < earlier.last_heartbeat).copied()
+    }
+
+    /// Returns the duration of the longest run.
+    pub fn longest(&self) -> Duration {
+        self.0.iter().map(|run| run.duration()).max().unwrap_or_default()
+    }
+}

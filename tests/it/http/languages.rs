@@ -196,6 +196,12 @@ macro_rules! task_tests {
 
             #[test]
             #[ignore = $reason]
+            fn finish_at_a_planned_handover() {
+                long_tasks::finish_at_a_planned_handover(super::$sample);
+            }
+
+            #[test]
+            #[ignore = $reason]
             fn may_return_at_once() {
                 short_tasks::may_return_at_once(super::$sample);
             }

@@ -53,7 +53,8 @@ pub fn run_module(module: &str) -> String {
     let nodes = Servers::start(1);
     // The instance lock is shared by all tests on this host, so the locks' names have to be unique.
     let start = |lock: &str, identity: &str| {
-        ReplicaOptions::new(&format!("{lock}-{}", nodes[0].port()), identity, &nodes.urls()).start()
+        let options = ReplicaOptions::new(&format!("{lock}-{}", nodes[0].port()), identity, &nodes.urls());
+        options.args(["--finish-timeout", "10s"]).start()
     };
     let sidecar = start("client", "a");
     let other = start("other-client", "a");

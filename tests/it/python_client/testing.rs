@@ -15,9 +15,9 @@ fn a_stubborn_task_fails_only_its_own_test() {
     // The orderly tests run last, and use the name of the tasks that still run.
     let output = run("unittest", unittest(&["fake.Stubborn", "fake.Orderly"]), TIMEOUT);
 
-    assert_eq!(output.stderr.matches("AssertionError: the task 'work' has not ended").count(), 5, "{}", output.stderr);
-    assert!(output.stderr.contains("Ran 9 tests"), "{}", output.stderr);
-    assert!(output.stderr.trim_end().ends_with("FAILED (failures=5)"), "{}", output.stderr);
+    assert_eq!(output.stderr.matches("AssertionError: the task 'work' has not ended").count(), 6, "{}", output.stderr);
+    assert!(output.stderr.contains("Ran 11 tests"), "{}", output.stderr);
+    assert!(output.stderr.trim_end().ends_with("FAILED (failures=6)"), "{}", output.stderr);
 }
 
 #[test]

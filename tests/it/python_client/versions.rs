@@ -1,8 +1,6 @@
 //! The client and the sidecar, each with the last release of the other.
 
 use std::path::PathBuf;
-use std::process::Command;
-use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -101,15 +99,5 @@ fn last_sources() -> PathBuf {
 }
 
 fn with_last_client(program: Program) -> Program {
-    let client = last_sources().join("clients/python");
-    Program { command: Arc::new(move || with_modules((program.command)(), client.clone())), ..program }
-}
-
-/// Puts a directory first in the search path of a Python command.
-fn with_modules(mut command: Command, directory: PathBuf) -> Command {
-    let (_, paths) = command.get_envs().find(|(name, _)| *name == "PYTHONPATH").unwrap();
-    let paths = std::iter::once(directory).chain(std::env::split_paths(paths.unwrap()));
-    let joined = std::env::join_paths(paths).unwrap();
-    command.env("PYTHONPATH", joined);
-    command
+    program.with_client(last_sources().join("clients/python"))
 }

@@ -36,6 +36,18 @@ fn a_coroutine_that_was_cancelled_again_keeps_its_promise() {
 
 #[test]
 #[ignore = "needs python-libraries"]
+fn a_coroutine_lasts_until_its_threads_have_returned() {
+    run_module("handovers.Threads");
+}
+
+#[test]
+#[ignore = "needs python-libraries"]
+fn a_second_cancellation_spares_a_background_task() {
+    run_module("handovers.BackgroundTask");
+}
+
+#[test]
+#[ignore = "needs python-libraries"]
 fn the_stream_wakes_a_standby_also_after_a_reconnection() {
     run_module("handovers.Stream");
 }

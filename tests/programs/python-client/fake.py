@@ -5,6 +5,7 @@ import queue
 import threading
 import time
 import unittest
+from functools import partial
 
 from redleader_client import async_while_leading, leader_token, progress, start_while_leading
 from redleader_client.testing import fake_election
@@ -57,6 +58,22 @@ class Stubborn(unittest.TestCase):
     def test_a_subtask_that_swallows_each_cancellation(self):
         asyncio.run(self.run_coroutine(asyncio.CancelledError, wrap=asyncio.gather))
 
+    def test_a_coroutine_whose_thread_outlasts_the_cancellation(self):
+        async def main():
+            began = threading.Event()
+
+            def job():
+                began.set()
+                time.sleep(3)
+
+            with fake_election() as election:
+                async with async_while_leading("work", lambda _: asyncio.to_thread(job)):
+                    election.elect()
+                    await asyncio.to_thread(began.wait, TIMEOUT)
+                    election.depose()
+
+        asyncio.run(main())
+
     def test_a_coroutine_that_swallows_everything(self):
         asyncio.run(self.run_coroutine(BaseException))
 
@@ -93,6 +110,30 @@ class Orderly(unittest.TestCase):
             self.assertEqual(events.get(timeout=TIMEOUT), "cancelled")
             self.assertEqual(election.elect(), events.get(timeout=TIMEOUT))
         self.assertEqual(events.get_nowait(), "cancelled")
+
+    def test_a_planned_handover_cancels_only_a_fast_task_and_gives_it_time(self):
+        events = queue.Queue()
+        began = threading.Barrier(3)
+
+        def task(name, seconds, cancelled, _):
+            began.wait(TIMEOUT)
+            cancelled.wait()
+            time.sleep(seconds)
+            events.put(name)
+
+        with fake_election() as election:
+            self.assertRaisesRegex(RuntimeError, "call elect first", election.plan_handover)
+            start_while_leading("work", partial(task, "fast", 4.5), fast_handover=True)
+            start_while_leading("other", partial(task, "ordinary", 0))
+            election.elect()
+            began.wait(TIMEOUT)
+
+            election.plan_handover()
+            self.assertEqual(events.get(timeout=TIMEOUT), "fast")
+            self.assertIsNotNone(leader_token("check"))
+            election.depose()
+            self.assertEqual(events.get(timeout=TIMEOUT), "ordinary")
+            self.assertEqual(began.n_waiting, 0, "a task has begun again")
 
     def test_a_coroutine_gets_its_results_and_exceptions_and_cleans_up(self):
         async def main():

@@ -5,9 +5,11 @@ import os
 import socket
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from unittest import mock
 
+from asgiref.sync import sync_to_async
 from harness import TIMEOUT, Case, address_of, assert_safe, resign, sidecar, wait_until
 from redleader_client import async_while_leading
 
@@ -28,6 +30,11 @@ class Task:
         cancelled.wait()
         self.cancelled = time.monotonic()
         time.sleep(0.2)
+        self.ended = time.monotonic()
+
+    def blocking_job(self):
+        self.began = time.monotonic()
+        time.sleep(PROMISE + 2)
         self.ended = time.monotonic()
 
     async def in_coroutine(self, token, clean_up_seconds=0.4):
@@ -138,6 +145,42 @@ class InterruptedCleanUp(Handover):
 
         self.hand_over([task], self.start_successor(fast_handover=True))
         assert_safe(not proxy.requests("/leader/done"), "an interrupted clean-up has withdrawn its promise")
+
+
+class Threads(Handover):
+    def test_the_successor_waits_for_the_threads_of_a_coroutine(self):
+        pool = self.enter(ThreadPoolExecutor())
+
+        async def in_default_executor(job):
+            await asyncio.to_thread(job)
+
+        async def in_own_executor(job):
+            await asyncio.get_running_loop().run_in_executor(pool, job)
+
+        async def in_asgiref(job):
+            await sync_to_async(job, thread_sensitive=False)()
+
+        tasks = []
+        for run in [in_default_executor, in_own_executor, in_asgiref]:
+            tasks.append(task := Task())
+            self.start_coroutine(lambda _, run=run, task=task: run(task.blocking_job), run.__name__, fast_handover=True)
+
+        self.hand_over(tasks, self.start_successor(fast_handover=True))
+
+
+class BackgroundTask(Handover):
+    def test_a_task_that_nothing_awaits_outlives_the_second_cancellation(self):
+        background = set()
+        task = Task()
+
+        async def start_in_background(token):
+            background.add(subtask := asyncio.create_task(asyncio.Event().wait()))
+            subtask.add_done_callback(background.discard)
+            await task.in_slow_coroutine(token)
+
+        self.start_coroutine(start_in_background, self.name)
+        self.hand_over([task], self.start_successor())
+        self.assertEqual([subtask.cancelling() for subtask in background], [0])
 
 
 class Stream(Handover):

@@ -1,6 +1,7 @@
 """Works with several of the client's functions at once, and logs each execution.
 
 SIGTERM stops the work. After SIGUSR1, the tasks ignore their cancellation.
+SIGUSR2 gives those with fast_handover a job of 3 to 8 s, which they finish before they stop.
 """
 
 import argparse
@@ -37,6 +38,8 @@ class Job:
 
     def __init__(self, name: str, is_fast: bool) -> None:
         self.name = name
+        self.is_fast = is_fast
+        self.busy_until = 0.0
         self.random = random.Random(f"{arguments.seed} {name}") if arguments.seed else None
 
         self.options: dict[str, Any] = {"fast_handover": is_fast, "stalls_after": arguments.stalls_after}
@@ -104,7 +107,11 @@ class Job:
         if ignores_cancellation.is_set():
             return math.inf
         share = self.random.random() if self.random else 1
-        return time.monotonic() + share * arguments.stop_time
+        return max(time.monotonic() + share * arguments.stop_time, self.busy_until)
+
+    def begin_long_job(self) -> None:
+        if self.is_fast and self.random:
+            self.busy_until = time.monotonic() + self.random.uniform(3, 8)
 
     def maybe_raise(self) -> None:
         if self.random and self.random.random() < 0.2:
@@ -118,17 +125,21 @@ def work_until(execution: Execution, deadline: float) -> None:
 
 
 def main() -> None:
-    signals = {signal.SIGTERM, signal.SIGUSR1}
+    signals = {signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2}
     signal.pthread_sigmask(signal.SIG_BLOCK, signals)
 
-    threads = []
-    for job in arguments.jobs:
-        function, _, handover = job.partition(":")
-        threads.append(threading.Thread(target=getattr(Job(function, handover == "fast"), function)))
-        threads[-1].start()
+    specifications = [job.partition(":") for job in arguments.jobs]
+    jobs = [Job(function, handover == "fast") for function, _, handover in specifications]
+    threads = [threading.Thread(target=getattr(job, job.name)) for job in jobs]
+    for thread in threads:
+        thread.start()
 
-    while signal.sigwait(signals) == signal.SIGUSR1:
-        ignores_cancellation.set()
+    while (received := signal.sigwait(signals)) != signal.SIGTERM:
+        if received == signal.SIGUSR1:
+            ignores_cancellation.set()
+        else:
+            for job in jobs:
+                job.begin_long_job()
 
     stop.set()
     for thread in threads:

@@ -171,10 +171,29 @@ pub fn outlast_pauses_and_end_at_sigterm(sample: fn(Units) -> Project) {
     assert_eq!(pod.tasks().len(), tasks, "a task has started after SIGTERM");
 }
 
+pub fn finish_at_a_planned_handover(sample: fn(Units) -> Project) {
+    let project = sample(Units::StubbornTask);
+    let nodes = Servers::start(1);
+    let leader = Pod::start(&project, &nodes, "a", &[]);
+    leader.sidecar.wait_elected(1, TIMEOUT);
+    let standby = Pod::start(&project, &nodes, "b", &[]);
+    standby.sidecar.wait_for_holder(&leader.sidecar, TIMEOUT);
+
+    leader.wait_for_young_task();
+    let calls = leader.tasks().len();
+    assert_eq!(leader.sidecar.command(&["resign", "--for", "1h"]).code, 0);
+    standby.wait_for_young_task();
+
+    leader.sidecar.wait_for_message("no task is awaited any more", 1, TIMEOUT);
+    assert!(leader.app.process.ended().is_none(), "{:?}", leader.app.process.stderr());
+    assert_eq!(Vec::from_iter(leader.tasks().iter().map(|task| task.lines.len())), vec![100; calls]);
+    assert_exclusive([leader.spans(), standby.spans()].concat());
+}
+
 pub fn exit_if_stubborn(sample: fn(Units) -> Project) {
     let project = sample(Units::StubbornTask);
     let nodes = Servers::start(3);
-    let mut leader = Pod::start(&project, &nodes, "first", &[]);
+    let mut leader = Pod::start(&project, &nodes, "first", &["--finish-timeout", "500ms"]);
     leader.wait_for_young_task();
 
     let mut margins = Vec::new();

@@ -119,7 +119,8 @@ fn sigterm_lets_a_long_run_finish_while_the_replica_leads() {
     assert_eq!(committed(&postgres), 1);
 }
 
-fn consume_slowly(faults: &[Fault]) {
+/// Returns the number of apps that have exited because their work outlasted its validity.
+fn consume_slowly(faults: &[Fault]) -> usize {
     let nodes = Servers::start(1);
     let queue = Queue::start();
     let trial = start("tests/programs/singleton/slow_consumer.py", queue.env(), &nodes, ttl());
@@ -131,13 +132,19 @@ fn consume_slowly(faults: &[Fault]) {
     wait_until("a message is handled", LONG, || !trial.finished().is_empty());
 
     trial.assert_correct(&format!("a consumer whose work takes 6 s, after {faults:?}"));
-    assert!(trial.killed_apps() > 0, "no work has outlasted its validity");
+    trial.killed_apps()
 }
 
 #[test]
 #[ignore = "needs python-libraries"]
 fn a_slow_consumer_does_not_overlap_its_successor() {
-    consume_slowly(&[Fault::Resign]);
+    assert!(consume_slowly(&[Fault::KillSidecar]) > 0, "no work has outlasted its validity");
+}
+
+#[test]
+#[ignore = "needs python-libraries"]
+fn a_slow_consumer_finishes_its_message_at_resign() {
+    assert_eq!(consume_slowly(&[Fault::Resign]), 0);
 }
 
 mod soak {
@@ -146,7 +153,7 @@ mod soak {
     #[test]
     #[ignore = "needs python-libraries"]
     fn a_slow_consumer_overlaps_in_no_fault() {
-        consume_slowly(&Fault::ALL);
+        assert!(consume_slowly(&Fault::ALL) > 0, "no work has outlasted its validity");
     }
 }
 

@@ -1,5 +1,6 @@
 //! A Python process of a pod, and the work that it has logged over its restarts.
 
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 
@@ -28,6 +29,19 @@ impl Program {
             command
         });
         Self { names, command }
+    }
+
+    /// Replaces the installed client with the package in a directory.
+    pub fn with_client(self, directory: PathBuf) -> Self {
+        let command = Arc::new(move || {
+            let mut command = (self.command)();
+            let (_, paths) = command.get_envs().find(|(name, _)| *name == "PYTHONPATH").unwrap();
+            let paths = std::iter::once(directory.clone()).chain(std::env::split_paths(paths.unwrap()));
+            let joined = std::env::join_paths(paths).unwrap();
+            command.env("PYTHONPATH", joined);
+            command
+        });
+        Self { names: self.names, command }
     }
 }
 

@@ -6,7 +6,7 @@ use rustix::process::Signal;
 
 use test_support::executions::Execution;
 use test_support::wait::wall_micros;
-use test_support::{LONG, Rng, let_time_pass, wait_until};
+use test_support::{LONG, Rng, boot_ms, let_time_pass, wait_until};
 
 use super::app::name_of;
 use super::checker::Freeze;
@@ -17,6 +17,9 @@ use super::world::{Leadership, World};
 const MAX_OUTAGE: Duration = Duration::from_secs(11);
 /// The time within which a task ends once it has begun to stop.
 const STOP_MICROS: u64 = 1_000_000;
+/// The range of the time for which a job goes on after SIGUSR2, with a second for the signal and an exit.
+const MIN_JOB: Duration = Duration::from_secs(3);
+const MAX_JOB: Duration = Duration::from_secs(9);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
@@ -58,23 +61,78 @@ impl Fault {
         Self::RepeatWithdrawal,
     ];
 
+    /// The faults that can also come while a planned handover waits for a job.
+    pub const DURING_A_WAIT: [Self; 9] = [
+        Self::Resign,
+        Self::StopApp,
+        Self::StopSidecar,
+        Self::StopPod,
+        Self::KillApp,
+        Self::KillSidecar,
+        Self::FreezeApp,
+        Self::FreezeSidecar,
+        Self::LoseQuorum,
+    ];
+
     pub const fn needs_withdrawals(self) -> bool {
         matches!(self, Self::LoseWithdrawal | Self::DelayWithdrawal | Self::RepeatWithdrawal)
     }
 
     /// Injects the fault into the leader, heals it, and waits until all work runs again.
     pub fn inject(self, world: &mut World, leader: Leadership, rng: &mut Rng) -> Leadership {
+        match self {
+            Self::Resign => {
+                self.disturb(world, leader, rng);
+                return world.wait_for_work_after(leader.token);
+            }
+            Self::IgnoreCancellation => ignore_cancellation(world, leader),
+            Self::LoseWithdrawal => return intercept_withdrawals(world, leader, Treatment::Withhold).leader,
+            Self::DelayWithdrawal => return replay_withdrawals(world, leader, Treatment::Withhold),
+            Self::RepeatWithdrawal => return replay_withdrawals(world, leader, Treatment::Copy),
+            Self::StopApp
+            | Self::StopSidecar
+            | Self::StopPod
+            | Self::KillApp
+            | Self::KillSidecar
+            | Self::FreezeApp
+            | Self::FreezeSidecar
+            | Self::LoseQuorum => {
+                self.disturb(world, leader, rng);
+                if self.ends_app() {
+                    let code = world.pods[leader.pod].apps[0].restart();
+                    assert!(code == 0 || self == Self::KillApp, "{self:?}: the app has exited with {code}");
+                }
+            }
+        }
+        world.wait_for_work()
+    }
+
+    /// Like [`Self::inject`], while a planned handover waits for a job. The fault may cost the app its process then.
+    pub fn inject_during_wait(self, world: &mut World, leader: Leadership, rng: &mut Rng) -> Leadership {
+        let leader = begin_wait(world, leader, rng);
+        let began = boot_ms();
+        self.disturb(world, leader, rng);
+
+        let elapsed = Duration::from_millis(boot_ms() - began);
+        let_time_pass("only a running job can end the process", MAX_JOB.saturating_sub(elapsed));
+        let app = &mut world.pods[leader.pod].apps[0];
+        if self.ends_app() || app.process.ended().is_some() {
+            app.restart();
+        }
+        world.wait_for_work_after(leader.token)
+    }
+
+    const fn ends_app(self) -> bool {
+        matches!(self, Self::StopApp | Self::StopPod | Self::KillApp)
+    }
+
+    /// Causes a fault of a process or of the nodes, and heals it, apart from an app that has ended.
+    fn disturb(self, world: &mut World, leader: Leadership, rng: &mut Rng) {
         let outage = rng.duration(Duration::ZERO, MAX_OUTAGE);
         let pod = &mut world.pods[leader.pod];
         match self {
-            Self::Resign => {
-                assert_eq!(pod.sidecar.command(&["resign"]).code, 0);
-                return world.wait_for_work_after(leader.token);
-            }
-            Self::StopApp => {
-                pod.apps[0].process.signal(Signal::TERM);
-                assert_eq!(pod.apps[0].restart(), 0);
-            }
+            Self::Resign => assert_eq!(pod.sidecar.command(&["resign"]).code, 0),
+            Self::StopApp => pod.apps[0].process.signal(Signal::TERM),
             Self::StopSidecar => {
                 pod.sidecar.term();
                 assert_eq!(pod.restart_sidecar(), 0);
@@ -82,12 +140,9 @@ impl Fault {
             Self::StopPod => {
                 pod.sidecar.term();
                 pod.apps[0].process.signal(Signal::TERM);
-                assert_eq!([pod.apps[0].restart(), pod.restart_sidecar()], [0, 0]);
+                assert_eq!(pod.restart_sidecar(), 0);
             }
-            Self::KillApp => {
-                pod.apps[0].process.kill();
-                pod.apps[0].restart();
-            }
+            Self::KillApp => _ = pod.apps[0].process.kill(),
             Self::KillSidecar => {
                 pod.sidecar.kill9();
                 let_time_pass("the sidecar is down", outage);
@@ -100,13 +155,26 @@ impl Fault {
                 pod.sidecar.cont();
             }
             Self::LoseQuorum => lose_quorum(world, outage),
-            Self::IgnoreCancellation => ignore_cancellation(world, leader),
-            Self::LoseWithdrawal => return intercept_withdrawals(world, leader, Treatment::Withhold).leader,
-            Self::DelayWithdrawal => return replay_withdrawals(world, leader, Treatment::Withhold),
-            Self::RepeatWithdrawal => return replay_withdrawals(world, leader, Treatment::Copy),
+            Self::IgnoreCancellation | Self::LoseWithdrawal | Self::DelayWithdrawal | Self::RepeatWithdrawal => {
+                unreachable!("{self:?} is a fault of a task")
+            }
         }
-        world.wait_for_work()
     }
+}
+
+/// Gives the leader's tasks a long job, and plans a handover. Returns the leadership that waits for the job.
+fn begin_wait(world: &World, leader: Leadership, rng: &mut Rng) -> Leadership {
+    let pod = &world.pods[leader.pod];
+    pod.apps[0].process.signal(Signal::USR2);
+    world.begin_handover(leader);
+    let_time_pass("the fault comes at any time of the wait", rng.duration(Duration::ZERO, MIN_JOB / 2));
+
+    if pod.sidecar.leader_json()["handoverPlanned"] == true {
+        return leader;
+    }
+    // All tasks had just ended, or a busy host has ended the leadership.
+    let_time_pass("the job ends", MAX_JOB);
+    begin_wait(world, world.wait_for_work_after(leader.token), rng)
 }
 
 fn freeze_app(world: &mut World, leader: Leadership) {
@@ -176,7 +244,7 @@ fn replay_withdrawals(world: &World, first: Leadership, treatment: Treatment) ->
         leader = world.hand_over(leader);
     }
 
-    // Before the step-down, the app's next request would renew the promises.
+    // Before the cancellation, the app's next request would renew the promises.
     world.begin_handover(leader);
     for withdrawal in &withdrawals {
         world.pods[leader.pod].forwarder.replay(withdrawal);

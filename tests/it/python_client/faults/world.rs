@@ -1,4 +1,4 @@
-//! Two pods with a sidecar and Python apps, on Redis nodes of their own, with the default timers.
+//! Two pods with a sidecar and Python apps, on Redis nodes of their own, with the default timers of the election.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -95,20 +95,25 @@ impl Pod {
 }
 
 impl World {
-    pub fn start([first, second]: [PodSpec; 2]) -> Self {
+    pub fn start(pods: [PodSpec; 2]) -> Self {
+        Self::start_with(pods, &[])
+    }
+
+    fn start_with([first, second]: [PodSpec; 2], flags: &[&str]) -> Self {
         measure_stalls();
         let nodes = Servers::start(3);
         // The instance lock is shared by all tests on this host, so the lock's name has to be unique.
-        let options = |identity| ReplicaOptions::new(&format!("work-{}", nodes[0].port()), identity, &nodes.urls());
+        let lock = format!("work-{}", nodes[0].port());
+        let options = |identity| ReplicaOptions::new(&lock, identity, &nodes.urls()).args(flags.iter().copied());
 
         let pods = [Pod::start(first, options("a")), Pod::start(second, options("b"))];
         Self { pods, nodes, freezes: Vec::new(), is_checked: true }
     }
 
     /// Starts two equal pods with one app each.
-    pub fn of(sidecar: PathBuf, app: Program) -> Self {
+    pub fn of(sidecar: PathBuf, finish_timeout: &str, app: Program) -> Self {
         let spec = PodSpec { sidecar, apps: vec![app] };
-        Self::start([spec.clone(), spec])
+        Self::start_with([spec.clone(), spec], &["--finish-timeout", finish_timeout])
     }
 
     /// Prepares for a deliberate overlap.
@@ -139,20 +144,20 @@ impl World {
         eventually("the work begins", LONG, || self.pods[leader.pod].present_executions().into_iter().find(is_new))
     }
 
-    /// Makes the leader resign in favour of the standby, and returns once it has stepped down.
+    /// Makes the leader resign in favour of the standby, and returns once that cancels its tasks.
     #[track_caller]
     pub fn begin_handover(&self, leader: Leadership) {
         let sidecar = &self.pods[leader.pod].sidecar;
         let successor = &self.pods[leader.standby()].sidecar;
-        let has_ended = || {
+        let has_begun = || {
             let status = sidecar.leader_json();
-            status["leading"] == false || status["token"] != leader.token
+            status["leading"] == false || status["token"] != leader.token || status["handoverPlanned"] == true
         };
 
         // A standby that has just restarted is not known yet, and a busy host can end the leadership first.
         let resign = || sidecar.command(&["resign", "--to", successor.identity()]);
-        wait_until("the leader resigns", LONG, || has_ended() || resign().code == 0);
-        wait_until("the leader steps down", LONG, has_ended);
+        wait_until("the leader resigns", LONG, || has_begun() || resign().code == 0);
+        wait_until("the handover begins", LONG, has_begun);
     }
 
     /// Hands over, and waits until all work runs again.

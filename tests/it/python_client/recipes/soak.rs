@@ -5,8 +5,8 @@ use test_support::figure;
 use super::shared_store::outlast_read_only_database;
 use super::trial::{Recipe, Trial, Variant};
 use super::{
-    Fault, hand_over_with_clock_skew, interrupt_long_job, never_overlaps, repeats_no_tick_with_clock_skew,
-    runs_each_tick_once,
+    Fault, finishes_its_job_at_sigterm, hand_over_with_clock_skew, interrupt_long_job, never_overlaps,
+    repeats_no_tick_with_clock_skew, runs_each_tick_once,
 };
 
 #[test]
@@ -23,8 +23,20 @@ fn a_shared_store_runs_each_tick_once_with_preload() {
 
 #[test]
 #[ignore = "needs python-libraries"]
-fn an_async_scheduler_runs_each_tick_once() {
-    runs_each_tick_once(Recipe::AsyncScheduler, &[]);
+fn a_store_in_memory_finishes_its_job_at_sigterm() {
+    finishes_its_job_at_sigterm(Recipe::MemoryStore);
+}
+
+#[test]
+#[ignore = "needs postgresql, python-libraries"]
+fn a_shared_store_finishes_its_job_at_sigterm() {
+    finishes_its_job_at_sigterm(Recipe::SharedStore);
+}
+
+#[test]
+#[ignore = "needs python-libraries"]
+fn an_async_scheduler_finishes_its_job_at_sigterm() {
+    finishes_its_job_at_sigterm(Recipe::AsyncScheduler);
 }
 
 #[test]
@@ -81,7 +93,7 @@ fn a_task_that_does_not_wait_for_its_jobs_overlaps() {
         (Recipe::AsyncScheduler, "await asyncio.gather(*running, return_exceptions=True)"),
     ] {
         let trial = interrupt_long_job(recipe, mutated(wait, "pass"), Fault::Resign);
-        assert!(trial.overlap().is_some(), "{recipe:?}: {:?}", trial.runs());
+        assert!(trial.runs().overlap().is_some(), "{recipe:?}: {:?}", trial.runs());
     }
 }
 

@@ -1,10 +1,9 @@
 //! Two replicas of a site that runs one of the guide's recipes, and the runs of its job.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use test_support::fixed_rate::FixedRate;
-use test_support::python_client::{MEMORY_RECIPE, Tick, Ticks, kill_workers, python, site_with_recipe};
+use test_support::python_client::{MEMORY_RECIPE, Runs, Tick, Ticks, kill_workers, python, site_with_recipe};
 use test_support::witness::children;
 use test_support::{
     HttpClient, LONG, Port, Postgres, Process, Released, Replica, ReplicaOptions, Servers, TempDir, eventually, run,
@@ -34,7 +33,7 @@ impl Recipe {
         }
     }
 
-    pub fn is_async(self) -> bool {
+    fn is_async(self) -> bool {
         matches!(self, Self::Coroutine | Self::AsyncScheduler)
     }
 
@@ -57,6 +56,8 @@ impl Recipe {
 pub struct Variant {
     /// More flags for the server.
     pub flags: &'static [&'static str],
+    /// More flags for the leader's sidecar.
+    pub sidecar_flags: &'static [&'static str],
     /// The standby has the sidecar of the last release, if that has been built.
     pub has_older_sidecar: bool,
     /// The clock of the standby's scheduler is 0.5 s behind.
@@ -65,20 +66,6 @@ pub struct Variant {
     pub has_plain_check: bool,
     /// Text of the recipe, and its replacement.
     pub mutation: Option<(&'static str, &'static str)>,
-}
-
-/// The time in which one run of the job has worked, in seconds on the monotonic clock.
-#[derive(Clone, Copy, Debug)]
-pub struct Run {
-    pub pid: u32,
-    pub began: f64,
-    pub last_heartbeat: f64,
-}
-
-impl Run {
-    pub fn duration(self) -> Duration {
-        Duration::from_secs_f64(self.last_heartbeat - self.began)
-    }
 }
 
 /// Two replicas of a site, with their servers.
@@ -97,7 +84,7 @@ impl Trial {
 
         // The instance lock is shared by all tests on this host, so the lock's name has to be unique.
         let lock = format!("recipes-{}", nodes[0].port());
-        let leader = ReplicaOptions::new(&lock, "a", &nodes.urls()).start();
+        let leader = ReplicaOptions::new(&lock, "a", &nodes.urls()).args(variant.sidecar_flags.iter().copied()).start();
         leader.wait_elected(1, LONG);
         let mut standby = ReplicaOptions::new(&lock, "b", &nodes.urls());
         if variant.has_older_sidecar {
@@ -154,29 +141,8 @@ impl Trial {
         tick
     }
 
-    /// Parses the lines `busy BEGAN NOW PID`, and returns the runs in the order of their starts.
-    pub fn runs(&self) -> Vec<Run> {
-        let mut runs = BTreeMap::new();
-        for (_, line) in self.lines() {
-            if let ["busy", began, now, pid] = Vec::from_iter(line.split(' '))[..] {
-                let run = Run {
-                    pid: pid.parse().unwrap(),
-                    began: began.parse().unwrap(),
-                    last_heartbeat: now.parse().unwrap(),
-                };
-                runs.insert((run.pid, began.to_owned()), run);
-            }
-        }
-
-        let mut runs = Vec::from_iter(runs.into_values());
-        runs.sort_by(|left, right| left.began.total_cmp(&right.began));
-        runs
-    }
-
-    /// Returns the first two runs that have worked at the same time.
-    pub fn overlap(&self) -> Option<[Run; 2]> {
-        let runs = self.runs();
-        runs.windows(2).find(|pair| pair[1].began < pair[0].last_heartbeat).map(|pair| [pair[0], pair[1]])
+    pub fn runs(&self) -> Runs {
+        Runs::parse(self.lines().into_iter().map(|(_, line)| line))
     }
 
     pub fn pod(&self, tick: &Tick) -> &Pod {

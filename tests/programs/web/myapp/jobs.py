@@ -15,14 +15,14 @@ def print_line(line):
 
 
 def take_kind():
-    """Removes the file that selects this run's duration, and returns its name."""
+    """Removes the file that selects this run's duration, and returns its name, or else that in EVERY_JOB."""
     for kind in DURATIONS:
         try:
             os.remove(kind)
             return kind
         except OSError:
             pass
-    return None
+    return os.environ.get("EVERY_JOB")
 
 
 def heartbeats(kind):
