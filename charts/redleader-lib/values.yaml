@@ -67,6 +67,7 @@ connectTimeout: ""
 maxFailedExtends: 0
 handoverDelay: ""
 stopTimeout: ""
+finishTimeout: ""
 terminationGracePeriodSeconds: null
 publish: {label: false, condition: false, lease: "", events: false, deletionCost: null}
 rbac: {create: true, rules: []}

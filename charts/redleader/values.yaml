@@ -36,8 +36,8 @@ app:
   readinessProbe: {}
   # The app's liveness probe. With `wrap.enabled` the leader runs it, and stops the app and hands over if it fails.
   livenessProbe: {}
-  # The app's lifecycle hooks. Not allowed with `wrap.enabled`. With the proxy in mode `label`, a `preStop` hook replaces
-  # the one that delays the app's SIGTERM until a handover has ended.
+  # The app's lifecycle hooks. Not allowed with `wrap.enabled`. With the proxy, a `preStop` hook replaces the one that
+  # delays the app's SIGTERM for a handover.
   lifecycle: {}
   # The app's security context. The default complies with Pod Security `restricted`; null omits it.
   securityContext:
@@ -101,6 +101,7 @@ proxy:
   maxConnections: null
   # Time for which a handover waits for requests in flight. The app gets its whole `stopTimeout` afterwards, and with
   # `wrap.enabled` its open requests continue meanwhile. Defaults to `stopTimeout` if you set that, and otherwise to 10s.
+  # If you set neither, a sidecar's planned handover waits up to 30s for a request that may write.
   drainTimeout: ""
   # Hold requests after each election and each restart of the app until this check passes: a path on the first proxied
   # port, such as `/healthz`, any form of `appReady.check`, or a Kubernetes probe as JSON. A leader steps down if it does
@@ -393,9 +394,12 @@ handoverDelay: ""
 # With `wrap.enabled`, it defaults to what that period leaves if you set one, and otherwise to 35s: see
 # docs/reference/chart.md#stop-timeout. A sidecar's default is 10s.
 stopTimeout: ""
+# Time for which a planned handover waits for the app's tasks to finish their jobs, while the leader keeps serving.
+# Defaults to 30s. Not allowed with `wrap.enabled`.
+finishTimeout: ""
 # The pod's termination grace period. The chart checks that it covers drain (5 s), stopTimeout or handoverDelay, and the
-# election's shutdown. Defaults to that minimum, but at least 30, or 40 on a Lease. With `proxy.enabled` it must cover
-# two drain timeouts too, and the default also covers the start of the successor's app.
+# election's shutdown. With `proxy.enabled` it must cover two drain timeouts too. The default is 96 with the proxy, and
+# grows with longer timers: see docs/reference/chart.md#termination-grace-period.
 terminationGracePeriodSeconds: null
 
 ## Election timing

@@ -31,7 +31,7 @@ spec:
     spec:
       serviceAccountName: "my-app-redleader"
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 46
+      terminationGracePeriodSeconds: 96
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -110,8 +110,6 @@ spec:
               value: ":9797"
             - name: REDLEADER_LOG_LEVEL
               value: "info"
-            - name: REDLEADER_STOP_TIMEOUT
-              value: "10s"
             - name: REDLEADER_KUBE_LABEL
               value: "on"
             - name: REDLEADER_KUBE_DELETION_COST

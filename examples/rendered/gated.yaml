@@ -35,7 +35,7 @@ spec:
     spec:
       serviceAccountName: "my-app-redleader"
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 46
+      terminationGracePeriodSeconds: 96
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -114,8 +114,6 @@ spec:
               value: ":9797"
             - name: REDLEADER_LOG_LEVEL
               value: "info"
-            - name: REDLEADER_STOP_TIMEOUT
-              value: "10s"
             - name: REDLEADER_KUBE_LABEL
               value: "on"
             - name: REDLEADER_KUBE_CONDITION
@@ -195,6 +193,11 @@ spec:
             httpGet:
               path: /ready
               port: 8080
+          lifecycle:
+            preStop:
+              httpGet:
+                path: /finished
+                port: 9797
           env:
             - name: REDLEADER_URL
               value: "http://127.0.0.1:9797"

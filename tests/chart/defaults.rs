@@ -254,7 +254,7 @@ fn three_or_more_redis_pods_are_ready_late_enough_for_a_slow_service() {
 #[ignore = "needs helm"]
 fn the_notes_warn_of_ordinary_containers_that_delay_the_release_of_the_lock() {
     const OUTAGE: Option<&str> = Some("causes an outage for 30 s in each rollout");
-    const PAUSE: Option<&str> = Some("pauses the background work for 30 s in each rollout");
+    const PAUSE: Option<&str> = Some("pauses the background work for 60 s in each rollout");
 
     let helper = json!([{"name": "tail", "image": "b"}]);
     let native = json!([{"name": "tail", "image": "b", "restartPolicy": "Always"}]);
@@ -266,7 +266,7 @@ fn the_notes_warn_of_ordinary_containers_that_delay_the_release_of_the_lock() {
         (json!({"mode": "gate"}), OUTAGE),
         (json!({"terminationGracePeriodSeconds": 90}), Some("causes an outage for 90 s")),
         (json!({"mode": "all"}), PAUSE),
-        (json!({"app": {"port": null, "ports": []}}), PAUSE),
+        (json!({"app": {"port": null, "ports": []}}), Some("pauses the background work for 30 s")),
         (json!({"proxy": {"enabled": true}}), None),
         (json!({"wrap": {"enabled": true}}), None),
         (json!({"app": no_app}), None),

@@ -82,8 +82,12 @@ fn stop_times(chart: &str, values: &[&Value]) -> Value {
     let manifest = render(chart, values).unwrap();
     let [stop, failure, drain] = ["STOP_TIMEOUT", "FAILURE_STOP_TIMEOUT", "PROXY_DRAIN_TIMEOUT"]
         .map(|name| variable(&manifest, &format!("REDLEADER_{name}")));
+    json!([stop, failure, drain, period(&manifest)])
+}
+
+fn period(manifest: &str) -> u64 {
     let period = manifest.lines().find_map(|line| line.trim().strip_prefix("terminationGracePeriodSeconds: "));
-    json!([stop, failure, drain, period.unwrap().parse::<u64>().unwrap()])
+    period.unwrap().parse().unwrap()
 }
 
 #[test]
@@ -98,9 +102,10 @@ fn a_wrapped_app_gets_the_time_that_a_given_period_leaves() {
             (&[&period(300), &json!({"handoverDelay": "20s"})], json!(["284s", "10s", null, 300])),
             (&[&period(26)], json!(["10s", "10s", null, 26])),
             (&[&period(100_000)], json!(["86400s", "10s", null, 100_000])),
-            (&[&period(300), &proxy], json!(["100s", "10s", "10s", 300])),
-            (&[&period(300), &drain], json!(["90s", "10s", "20s", 300])),
-            (&[&period(169), &proxy], json!(["35s", "10s", "10s", 169])),
+            (&[&period(300), &proxy], json!(["264s", "10s", "10s", 300])),
+            (&[&period(300), &drain], json!(["244s", "10s", "20s", 300])),
+            (&[&period(120), &proxy], json!(["84s", "10s", "10s", 120])),
+            (&[&period(60), &proxy], json!(["24s", "10s", "10s", 60])),
             (&[&period(46), &proxy], json!(["10s", "10s", "10s", 46])),
         ] {
             assert_eq!(stop_times(chart, values), expected, "{chart}: {values:?}");
@@ -122,10 +127,77 @@ fn without_a_period_only_the_main_chart_raises_the_stop_timeout() {
 fn nothing_is_derived_for_an_explicit_stop_timeout_or_a_sidecar() {
     let given = json!({"terminationGracePeriodSeconds": 300, "proxy": {"enabled": true}});
     for (values, stop_timeout) in [
-        (json!({"stopTimeout": "20s"}), "20s"),
-        (env("REDLEADER_STOP_TIMEOUT", "20s"), "20s"),
-        (json!({"wrap": {"enabled": false}}), "10s"),
+        (json!({"stopTimeout": "20s"}), Some("20s")),
+        (env("REDLEADER_STOP_TIMEOUT", "20s"), Some("20s")),
+        (json!({"wrap": {"enabled": false}}), None),
     ] {
         assert_eq!(stop_times(MAIN, &[&given, &values]), json!([stop_timeout, null, null, 300]), "{values}");
+    }
+}
+
+/// Returns the period, the budget and the stop timeout of a sidecar.
+fn sidecar_times(chart: &str, values: &Value) -> Result<Value, String> {
+    let sidecar = json!({"wrap": {"enabled": false}, "proxy": {"enabled": true}});
+    let manifest = render(chart, &[&sidecar, values])?;
+    let [budget, stop] = ["REDLEADER_HANDOVER_BUDGET", "REDLEADER_STOP_TIMEOUT"].map(|name| variable(&manifest, name));
+    Ok(json!([period(&manifest), budget, stop]))
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_default_period_covers_a_job_and_a_request_that_may_write() {
+    for chart in [MAIN, OWN] {
+        for (values, expected) in [
+            (json!({}), json!([96, null, null])),
+            (json!({"mode": "readiness"}), json!([96, null, null])),
+            (json!({"finishTimeout": "10m"}), json!([666, null, null])),
+            (json!({"finishTimeout": "0s"}), json!([66, null, null])),
+            (json!({"finishTimeout": "0s", "proxy": {"drainTimeout": "10s"}}), json!([46, null, "10s"])),
+            (json!({"finishTimeout": "0s", "stopTimeout": "10s"}), json!([46, null, "10s"])),
+            (json!({"mode": "all", "proxy": {"enabled": false}}), json!([60, null, "10s"])),
+            (json!({"mode": "label", "proxy": {"enabled": false}}), json!([30, null, "10s"])),
+        ] {
+            assert_eq!(sidecar_times(chart, &values), Ok(expected), "{chart}: {values}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn both_waits_share_what_a_given_period_leaves() {
+    for chart in [MAIN, OWN] {
+        for (period, budget) in [(46, Some("21000ms")), (74, Some("49000ms")), (75, None)] {
+            let values = json!({"terminationGracePeriodSeconds": period});
+            assert_eq!(sidecar_times(chart, &values), Ok(json!([period, budget, null])), "{chart}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_finish_timeout_that_cannot_apply_is_rejected() {
+    for chart in [MAIN, OWN] {
+        let with_period = |period: u64| json!({"finishTimeout": "1m", "terminationGracePeriodSeconds": period});
+        let too_short = sidecar_times(chart, &with_period(84)).unwrap_err();
+        assert!(too_short.contains("finishTimeout 1m: raise it to 85"), "{too_short}");
+        assert_eq!(sidecar_times(chart, &with_period(85)), Ok(json!([85, "60000ms", null])));
+
+        let wrapped = render(chart, &[&json!({"finishTimeout": "1m"})]).unwrap_err();
+        assert!(wrapped.contains("use stopTimeout instead"), "{wrapped}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_hook_of_a_gated_app_waits_only_for_its_tasks() {
+    for chart in [MAIN, OWN] {
+        for (mode, has_proxy, expected) in
+            [("label", true, Some("/drained")), ("readiness", true, Some("/finished")), ("readiness", false, None)]
+        {
+            let values = json!({"mode": mode, "wrap": {"enabled": false}, "proxy": {"enabled": has_proxy}});
+            let manifest = render(chart, &[&values]).unwrap();
+            let hook = ["/drained", "/finished"].into_iter().find(|path| manifest.contains(&format!("path: {path}\n")));
+            assert_eq!(hook, expected, "{chart}: {values}");
+        }
     }
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::compatibility::{MAIN, OWN, main_chart_with, render, render_lines};
 
-/// A wrapped app with the proxy, which accepts all of the values below at once.
+/// A wrapped app with the proxy, which accepts all values of one list at once.
 const APP: &str = "mode=readiness,app.image=a,app.port=8080,app.command={a},wrap.enabled=true,proxy.enabled=true,\
                    admissionPolicy.enabled=true,terminationGracePeriodSeconds=600";
 
@@ -56,15 +56,17 @@ const ON_REDIS: &[Setting] = &[
 
 const ON_LEASE: &[Setting] = &[("lease.enabled=true,redis.addresses=null,lease.name=shop", "LEASE", "shop")];
 
+const IN_A_SIDECAR: &[Setting] = &[("wrap.enabled=false,finishTimeout=45s", "FINISH_TIMEOUT", "45s")];
+
 /// The environment variables that share a rule with values, although no value has their text.
-const WITHOUT_VALUE: &str = "ALLOW_UNSEEN_FAILOVER IDENTITY LIVENESS_CHECK READINESS_CHECK REDIS_CA_FILE \
-                             REDIS_CERT_FILE REDIS_FILE REDIS_KEY_FILE REDIS_PASSWORD_FILE ZONE";
+const WITHOUT_VALUE: &str = "ALLOW_UNSEEN_FAILOVER HANDOVER_BUDGET IDENTITY LIVENESS_CHECK READINESS_CHECK \
+                             REDIS_CA_FILE REDIS_CERT_FILE REDIS_FILE REDIS_KEY_FILE REDIS_PASSWORD_FILE ZONE";
 
 #[test]
 #[ignore = "needs helm"]
 fn each_value_renders_its_environment_variable() {
     for chart in [MAIN, OWN] {
-        for settings in [ON_REDIS, ON_LEASE] {
+        for settings in [ON_REDIS, ON_LEASE, IN_A_SIDECAR] {
             let values = Vec::from_iter(settings.iter().map(|(value, ..)| *value));
             let manifest = render(chart, &[&[APP], &values[..]].concat()).unwrap();
 
@@ -88,7 +90,7 @@ fn every_environment_variable_in_the_rule_of_a_value_is_tested() {
     let variables = Vec::from_iter(of_values.filter_map(|rule| rule["variables"].as_array()).flatten());
     assert!(variables.len() > ON_REDIS.len(), "{variables:?}");
 
-    let tested = ON_REDIS.iter().chain(ON_LEASE).map(|(_, variable, _)| *variable);
+    let tested = ON_REDIS.iter().chain(ON_LEASE).chain(IN_A_SIDECAR).map(|(_, variable, _)| *variable);
     let known = Vec::from_iter(tested.chain(WITHOUT_VALUE.split(' ')));
     for variable in variables {
         assert!(known.contains(&variable.as_str().unwrap()), "add the value of {variable} to {}", file!());

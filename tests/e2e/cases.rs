@@ -33,6 +33,7 @@ mod operations;
 mod outages;
 mod own_objects;
 mod partitions;
+mod planned_handover;
 mod policies;
 mod policy_installs;
 mod proxy;
@@ -68,6 +69,7 @@ pub fn all() -> Vec<Case> {
     [
         upgrades::CASES,
         mode_all::CASES,
+        planned_handover::CASES,
         argocd::CASES,
         delivery::CASES,
         dead_watch::CASES,

@@ -1,7 +1,7 @@
 //! Mode `all`, in which every replica serves requests, and only the app's background work follows the leader.
 
 mod autoscaler;
-mod django;
+pub mod django;
 mod events;
 mod failures;
 mod fast_handover;

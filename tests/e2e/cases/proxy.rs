@@ -6,7 +6,7 @@ mod gated;
 mod grpc;
 pub mod handovers;
 mod ingress_faults;
-mod ingress_rollouts;
+pub mod ingress_rollouts;
 mod node_loss;
 pub mod servers;
 mod switch;

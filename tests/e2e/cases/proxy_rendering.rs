@@ -111,8 +111,8 @@ fn pods(cluster: &Cluster) {
     let pod = |values: &str| pod_of(&accepted(cluster, NAMESPACE, "charts/redleader", &[PROXY, values]));
     let own = pod_of(&accepted(cluster, NAMESPACE, "tests/fixtures/own-chart", &[OWN]));
     let lease = pod("redis.addresses=null,lease.enabled=true");
-    // 5 s, three stop timeouts, the TTL, two node timeouts and 2 s.
-    for (pod, seconds) in [(own, 46), (pod("stopTimeout=30s"), 106), (lease, 58)] {
+    // 5 s, three stop timeouts, the TTL, two node timeouts and 2 s. A job adds 30 s, and by default a write 20 s.
+    for (pod, seconds) in [(own, 46 + 50), (pod("stopTimeout=30s"), 106 + 30), (lease, 58 + 50)] {
         let (sidecar, app) = (&pod["initContainers"][0], &pod["containers"][0]);
         assert_eq!(pod["terminationGracePeriodSeconds"], seconds);
         assert_eq!(sidecar["lifecycle"]["preStop"]["exec"]["command"], json!(["/redleader", "drain", "--handover"]));
@@ -141,9 +141,9 @@ fn pods(cluster: &Cluster) {
 
 /// Values, and the default termination grace period.
 const GRACE_PERIODS: &[(&str, u64)] = &[
-    ("proxy.routingDelay=30s", 46 + 25),
-    ("proxy.drainTimeout=1s", 46 - 2 * 9),
-    ("proxy.startupCheck=/ready,appReady.grace=2m", 46 + 120),
+    ("proxy.routingDelay=30s", 96 + 25),
+    ("proxy.drainTimeout=1s", 46 - 2 * 9 + 30),
+    ("proxy.startupCheck=/ready,appReady.grace=2m", 96 + 120),
     // The longer stop timeout, that of the successor, two hook timeouts and the app's start.
     (WRAP, 46 + 25 + 35 + 3 + 60),
     // The user's own period may be shorter than the default.

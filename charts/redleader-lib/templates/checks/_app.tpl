@@ -20,6 +20,11 @@
         "app.lifecycle cannot be used with wrap.enabled, where a standby has no running app and the container's "
         "hooks are redleader's: leave it out, or use wrap.onElected, wrap.onSteppedDown and wrap.stopSignal") -}}
     {{- end -}}
+    {{- if .Values.finishTimeout -}}
+      {{- fail (print
+        "finishTimeout cannot be used with wrap.enabled, where the app finishes its jobs after its stop signal: "
+        "use stopTimeout instead") -}}
+    {{- end -}}
     {{- include "redleader.internal.checkWrappedProbes" . -}}
   {{- else -}}
     {{- $wrapperKeys := list

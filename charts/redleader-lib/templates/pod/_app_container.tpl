@@ -19,9 +19,9 @@ resolve the name of a native sidecar's port.
 {{- end -}}
 
 {{/*
-Returns the app's probes and lifecycle hooks. With the proxy, their named ports become the app's own ports, and in mode
-`label` a default preStop hook delays the app's SIGTERM until the handover has ended. With wrap.enabled it returns
-nothing, because the container has those of `redleader.probes`, and the app's probes are in `redleader.env`.
+Returns the app's probes and lifecycle hooks. With the proxy, their named ports become the app's own ports, and a
+default preStop hook delays the app's SIGTERM for the handover. With wrap.enabled it returns nothing, because the
+container has those of `redleader.probes`, and the app's probes are in `redleader.env`.
 */}}
 {{- define "redleader.appProbes" -}}
   {{- include "redleader.values" . -}}
@@ -39,11 +39,12 @@ nothing, because the container has those of `redleader.probes`, and the app's pr
       {{- end -}}
     {{- end -}}
 
-    {{- /* A gated app may have clients that bypass the proxy, and only its SIGTERM ends their connections. */ -}}
-    {{- if not (or $hooks.preStop (include "redleader.internal.isGated" .)) -}}
+    {{- if not $hooks.preStop -}}
+      {{- /* A gated app may have clients that bypass the proxy, and only its SIGTERM ends their connections. */ -}}
+      {{- $path := ternary "/drained" "/finished" (empty (include "redleader.internal.isGated" .)) -}}
       {{- /* By number: a hook cannot refer to another container's port by name. */ -}}
-      {{- $drained := dict "httpGet" (dict "path" "/drained" "port" (include "redleader.internal.port" . | atoi)) -}}
-      {{- $_ := set $app "lifecycle" (set $hooks "preStop" $drained) -}}
+      {{- $wait := dict "httpGet" (dict "path" $path "port" (include "redleader.internal.port" . | atoi)) -}}
+      {{- $_ := set $app "lifecycle" (set $hooks "preStop" $wait) -}}
     {{- end -}}
   {{- end -}}
 

@@ -30,6 +30,7 @@ grace period, or nil. (dict "context" CONTEXT "period" SECONDS)
     {{- end -}}
   {{- end -}}
   {{- $_ := set $values "stopTimeout" (printf "%ds" $seconds) -}}
+  {{- $_ := set $values "isStopTimeoutDerived" true -}}
 {{- end -}}
 
 {{/*
@@ -44,11 +45,6 @@ Returns the longest stop timeout of a wrapped app that a period covers, in whole
   {{- $_ := set $trial.Values "stopTimeout" (printf "%ds" $attempt) -}}
 
   {{- $excess := sub (include "redleader.internal.terminationNeeded" $trial | int64) $period -}}
-  {{- if $trial.Values.proxy.enabled -}}
-    {{- /* The timeout counts twice, because the proxy also holds requests while another replica stops its app. */ -}}
-    {{- $total := include "redleader.internal.terminationDefault" $trial | int64 -}}
-    {{- $excess = div (add1 (sub $total $period)) 2 -}}
-  {{- end -}}
   {{- sub $attempt (max 0 $excess) -}}
 {{- end -}}
 
@@ -63,6 +59,15 @@ Returns the longest stop timeout of a wrapped app that a period covers, in whole
   {{- end -}}
   {{- if $values.growsTerminationPeriod -}}
     {{- $period = max $period $needed -}}
+  {{- end -}}
+
+  {{- /*
+  Without the proxy, a deleted leader leads until its app exits, which may first finish a job. If a Service routes to
+  that leader alone, a longer period would lengthen the outage of an app that ignores SIGTERM.
+  */ -}}
+  {{- if and $values.isPeriodDefault (not (include "redleader.internal.routesToLeader" .)) -}}
+    {{- $waits := include "redleader.internal.waits" . | fromJson -}}
+    {{- $period = add $period (include "redleader.internal.wholeSeconds" (int64 $waits.tasks)) -}}
   {{- end -}}
 
   {{- if ge $period $needed -}}
@@ -110,8 +115,8 @@ Returns the longest stop timeout of a wrapped app that a period covers, in whole
 
 {{/*
 Returns the default period with the proxy, in whole seconds. It adds to the minimum the time for which a terminating
-replica can hold requests while another one stops or starts its app. A shorter period fails only those requests, so it
-is accepted.
+replica can hold requests while another one stops or starts its app, and the waits of a planned handover. A shorter
+period fails only those requests and shortens those waits, so it is accepted.
 */}}
 {{- define "redleader.internal.terminationDefault" -}}
   {{- $timing := include "redleader.internal.timing" . | fromJson -}}
@@ -132,6 +137,7 @@ is accepted.
     {{- $appStart = .Values.appReady.grace | default "1m" | include "redleader.internal.milliseconds" | int64 -}}
   {{- end -}}
 
-  {{- $held := include "redleader.internal.wholeSeconds" (add $appStop $appStart) | int64 -}}
-  {{- add (include "redleader.internal.terminationNeeded" . | int64) $held -}}
+  {{- $waits := include "redleader.internal.waits" . | fromJson -}}
+  {{- $added := add $appStop $appStart (int64 $waits.tasks) (int64 $waits.writes) -}}
+  {{- add (include "redleader.internal.terminationNeeded" .) (include "redleader.internal.wholeSeconds" $added) -}}
 {{- end -}}

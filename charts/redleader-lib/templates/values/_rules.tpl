@@ -202,8 +202,8 @@ rules:
 - {form: duration, to: 7d, values: [quarantine], variables: [QUARANTINE]}
 - form: duration
   from: 0s
-  values: [handoverDelay, appReady.grace, proxy.drainTimeout, proxy.routingDelay]
-  variables: [HANDOVER_DELAY, APP_GRACE, PROXY_DRAIN_TIMEOUT, ROUTING_DELAY]
+  values: [handoverDelay, finishTimeout, appReady.grace, proxy.drainTimeout, proxy.routingDelay]
+  variables: [HANDOVER_DELAY, FINISH_TIMEOUT, HANDOVER_BUDGET, APP_GRACE, PROXY_DRAIN_TIMEOUT, ROUTING_DELAY]
 - {form: duration, from: 10ms, values: [appReady.every], variables: [APP_READY_EVERY]}
 - {form: duration, from: 0s, to: 31d, variables: [WAIT_AT_MOST, KEEP_FOR]}
 - values: [clockMargin]

@@ -1,5 +1,7 @@
 //! A Django site under gunicorn, with the Python client in its image and the guide's recipe for a store in memory.
 
+use std::sync::Once;
+
 use super::python_image;
 use super::site::example_values;
 use super::traffic::Traffic;
@@ -25,11 +27,18 @@ fn image_archive() -> String {
     python_image::build(IMAGE, &site, &["APScheduler", "Django", "gunicorn"])
 }
 
-pub fn rollout_and_scale_down(cluster: &Cluster) {
-    script("cluster", &["import", &image_archive()]);
+/// Prepares a release of the site, and imports its image on first use.
+pub fn release<'a>(cluster: &'a Cluster, name: &str, values: &[&str]) -> Release<'a> {
+    static IMPORTED: Once = Once::new();
+    IMPORTED.call_once(|| drop(script("cluster", &["import", &image_archive()])));
+
     // The README gives this value for an image that runs as root.
-    let values = ["app.port=8080", "podSecurityContext.runAsUser=1000", &format!("app.image={IMAGE}")];
-    let mut release = Release::new(cluster, "all-django", &values);
+    let image = format!("app.image={IMAGE},podSecurityContext.runAsUser=1000");
+    Release::new(cluster, name, &[&[image.as_str()], values].concat())
+}
+
+pub fn rollout_and_scale_down(cluster: &Cluster) {
+    let mut release = release(cluster, "all-django", &["app.port=8080"]);
     release.add_values_file(&example_values().to_string());
     let witness = Witness::start(cluster, &release.name, "redleader");
     let logs = ContainerLogs::start(cluster, &release.name, "app");

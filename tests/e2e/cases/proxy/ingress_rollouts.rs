@@ -89,7 +89,7 @@ pub fn on_and_off(cluster: &Cluster) {
     }
 }
 
-fn move_ingress(release: &mut Release<'_>, backend: &str) {
+pub fn move_ingress(release: &mut Release<'_>, backend: &str) {
     must_succeed("helm upgrade", release.upgrade(&[&format!("ingress.backend={backend}")], &[]));
     let_time_pass("Traefik applies a change within 2 s", Duration::from_secs(3));
 }
