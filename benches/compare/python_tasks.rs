@@ -64,6 +64,7 @@ pub fn measure() -> Text {
 
     let mut all = Vec::from_iter(ours.iter_mut().chain(&mut released).chain([&mut advisory]));
     for _ in 0..scale().pick(21, 101) {
+        let_time_pass("a cooldown can begin as late as the end of a task's promise", Duration::from_secs(3));
         all.iter_mut().for_each(|contender| contender.hand_over());
     }
     let handovers = Vec::from_iter(all.iter().map(|contender| contender.summary()));
