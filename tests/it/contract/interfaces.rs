@@ -299,7 +299,7 @@ fn metrics_labels_and_label_values_match_the_reference() {
 }
 
 const REPORT: &str = "schema lock identity state leading reason holder holderKind foreignHolder token since \
-                      validForMs validUntilBootMs bootId quarantineMs quorum nodes workError";
+                      handoverPlanned validForMs validUntilBootMs bootId quarantineMs quorum nodes workError";
 const REPORT_NODE: &str = "node up vote leaseMs quarantineMs latencyMs error";
 const STATUS: &str = "schema lock holder holderKind token since appFault quorum nodes replica";
 

@@ -101,5 +101,5 @@ fn the_requests_of_the_reference_work_as_printed() {
         let status = leader.connect().unwrap().request(method, &path, "").unwrap().status;
         outcomes.push((status, leader.optional_metric("work_running", &[("work", "outbox")]).is_some()));
     }
-    assert_eq!(outcomes, [(200, false), (204, false), (200, true), (204, false)]);
+    assert_eq!(outcomes, [(200, false), (204, false), (200, false), (200, true), (204, false)]);
 }
