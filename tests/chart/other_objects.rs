@@ -176,6 +176,9 @@ fn policies_must_allow_the_peer_port_between_the_replicas() {
     let replicas = json!({"podSelector": {"matchLabels": {"tier": "web"}}});
     let others = json!({"podSelector": {"matchLabels": {"tier": "db"}}});
     let namespace = |name: &str| json!({"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": name}}});
+    let namespaces = |key: &str, operator: &str, value: &str| {
+        json!({"namespaceSelector": {"matchExpressions": [{"key": key, "operator": operator, "values": [value]}]}})
+    };
 
     for (rule, is_enough) in [
         (from(port(9798), &replicas), true),
@@ -183,6 +186,11 @@ fn policies_must_allow_the_peer_port_between_the_replicas() {
         (from(port(9797), &replicas), false),
         (from(port(9798), &others), false),
         (from(json!({}), &namespace("other")), false),
+        (from(port(9798), &namespaces("kubernetes.io/metadata.name", "In", "shop")), true),
+        (from(port(9798), &namespaces("kubernetes.io/metadata.name", "In", "other")), false),
+        (from(port(9798), &namespaces("kubernetes.io/metadata.name", "NotIn", "shop")), false),
+        // The chart does not know the namespace's other labels.
+        (from(port(9798), &namespaces("team", "In", "web")), true),
     ] {
         check(&[ingress(&[port("app"), rule])], NO_VALUES, if is_enough { &[] } else { &["admit port 9798"] });
     }

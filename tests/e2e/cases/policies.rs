@@ -176,6 +176,10 @@ fn own_pod_trials(own: &str) -> Vec<Trial<'_>> {
         (own, "", label(ROLE, Value::Null), ""),
         (own, "", annotation(TOKEN, "1"), ""),
         (own, "", annotation(COST, "1000"), ""),
+        // These stand for the changes that OpenShift's admission adds to a patch.
+        (own, "", annotation("openshift.io/scc", "restricted-v2"), ""),
+        (own, "", annotation("security.openshift.io/validated-scc-subject-type", "serviceaccount"), ""),
+        (own, "", annotation("openshift.io/required-scc", "privileged"), ANNOTATIONS),
         (own, "/status", status_of(LEADER, "True"), ""),
         (own, "", label("example", "x"), LABELS),
         (own, "", label("app.kubernetes.io/component", "x"), LABELS),

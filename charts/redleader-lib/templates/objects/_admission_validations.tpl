@@ -18,6 +18,11 @@ variables:
   - {name: oldToken, expression: "variables.oldAnnotations[?'redleader.dev/token'].orValue('')"}
   - {name: cost, expression: "variables.annotations[?'controller.kubernetes.io/pod-deletion-cost'].orValue('')"}
   - {name: oldCost, expression: "variables.oldAnnotations[?'controller.kubernetes.io/pod-deletion-cost'].orValue('')"}
+  # OpenShift's built-in admission writes the last two whenever a pod's labels change.
+  - name: changeable
+    expression: >-
+      ['redleader.dev/token', 'controller.kubernetes.io/pod-deletion-cost',
+      'openshift.io/scc', 'security.openshift.io/validated-scc-subject-type']
   - {name: status, expression: dyn(object.status)}
   - {name: oldStatus, expression: dyn(oldObject.status)}
   - name: ours
@@ -34,9 +39,9 @@ validations:
       && variables.oldLabels.all(k, k == 'redleader.dev/role' || k in variables.labels)
     message: redleader's account may change no label but redleader.dev/role
   - expression: >-
-      variables.annotations.all(k, k in ['redleader.dev/token', 'controller.kubernetes.io/pod-deletion-cost']
+      variables.annotations.all(k, k in variables.changeable
       || (k in variables.oldAnnotations && variables.annotations[k] == variables.oldAnnotations[k]))
-      && variables.oldAnnotations.all(k, k in ['redleader.dev/token', 'controller.kubernetes.io/pod-deletion-cost'] || k in variables.annotations)
+      && variables.oldAnnotations.all(k, k in variables.changeable || k in variables.annotations)
     message: redleader's account may change no annotation but its token and the deletion cost
   - expression: >-
       object.spec == oldObject.spec
