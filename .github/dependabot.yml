@@ -14,7 +14,12 @@ updates:
       - dependency-name: kube
         update-types: ["version-update:semver-major"]
   - package-ecosystem: gomod
-    directories: [/benches/client-go, /tests/programs/etcd-client, /tests/programs/go-redsync, /tests/programs/proxy-app]
+    directories:
+      - /benches/client-go
+      - /tests/programs/etcd-client
+      - /tests/programs/fence-drivers
+      - /tests/programs/go-redsync
+      - /tests/programs/proxy-app
     schedule: {interval: monthly}
     cooldown: {default-days: 7}
     groups:

@@ -9,6 +9,11 @@ BEGIN
   IF to_regclass('redleader_fence_slot') IS NULL THEN
     RAISE EXCEPTION 'the fence lacks the table redleader_fence_slot, and can lose an update: install it again';
   END IF;
+  IF NOT EXISTS (
+    SELECT FROM pg_trigger WHERE tgrelid = to_regclass('redleader_fence_slot') AND tgname = 'redleader_fence_commit'
+  ) THEN
+    RAISE EXCEPTION 'the fence lacks the trigger redleader_fence_commit, and accepts autocommit: install it again';
+  END IF;
   BEGIN
     PERFORM redleader_fence('redleader fence --check', 1);
   EXCEPTION WHEN SQLSTATE 'RL001' THEN

@@ -35,6 +35,31 @@ BEGIN
     EXECUTE 'GRANT SELECT, UPDATE ON redleader_fence_superseded TO ' || _role;
   END LOOP;
 
+  -- Rejects a commit that directly follows a call of the fence, as in autocommit mode, because it precedes the write.
+  CREATE OR REPLACE FUNCTION redleader_fence_commit() RETURNS trigger LANGUAGE plpgsql AS $commit$
+  BEGIN
+    -- Each further statement of the client, including COMMIT, has a timestamp of its own.
+    IF current_setting('redleader.fenced_at', true) IS DISTINCT FROM extract(epoch FROM statement_timestamp())::text THEN
+      RETURN NULL;
+    END IF;
+    -- One message may both fence and write, so only the bare call is rejected. Comments, such as those of tracing
+    -- libraries, are blanked together with string literals, which may contain comment markers.
+    IF regexp_replace(current_setting('redleader.fenced_by'),
+      $re$\m[eE]'([^'\\]|\\.|'')*'|'[^']*'|--[^\n]*|/\*([^*]|\*+[^*/])*\*+/$re$, ' ', 'g') ~*
+      $re$^\s*select\s+((\*|\d+\s)\s*from\s+)?([^\s(;]+\.)?"?redleader_fence"?\s*\(([^();]|\([^();]*\))*\)[\w\s":]*;?\s*$$re$
+    THEN
+      RAISE EXCEPTION 'call redleader_fence in the transaction of the write'
+        USING ERRCODE = 'invalid_transaction_state', HINT = 'The connection is in autocommit mode.';
+    END IF;
+    RETURN NULL;
+  END $commit$;
+  IF NOT EXISTS (
+    SELECT FROM pg_trigger WHERE tgrelid = 'redleader_fence_slot'::regclass AND tgname = 'redleader_fence_commit'
+  ) THEN
+    CREATE CONSTRAINT TRIGGER redleader_fence_commit AFTER INSERT OR UPDATE ON redleader_fence_slot
+      DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION redleader_fence_commit();
+  END IF;
+
   CREATE OR REPLACE FUNCTION redleader_fence(_lock text, _token bigint) RETURNS void
   LANGUAGE plpgsql SET search_path FROM CURRENT AS $fence$
   DECLARE
@@ -46,16 +71,10 @@ BEGIN
     IF _lock IS NULL OR _token IS NULL THEN
       RAISE EXCEPTION 'redleader_fence needs a lock and a token' USING ERRCODE = 'null_value_not_allowed';
     END IF;
-    -- The message that started the transaction contains only this call, so the transaction ends before any write.
-    -- The timestamps always differ in the extended query protocol. Comments, such as those of tracing libraries, are
-    -- blanked together with string literals, which may contain comment markers.
-    IF statement_timestamp() = transaction_timestamp() AND regexp_replace(current_query(),
-      $re$\m[eE]'([^'\\]|\\.|'')*'|'[^']*'|--[^\n]*|/\*([^*]|\*+[^*/])*\*+/$re$, ' ', 'g') ~*
-      $re$^\s*select\s+(\*\s*from\s+)?([^\s(;]+\.)?"?redleader_fence"?\s*\(([^();]|\([^();]*\))*\)[\w\s]*;?\s*$$re$
-    THEN
-      RAISE EXCEPTION 'call redleader_fence in the transaction of the write'
-        USING ERRCODE = 'invalid_transaction_state', HINT = 'The connection is in autocommit mode.';
-    END IF;
+    -- Only the commit shows whether the client sends anything after this call.
+    PERFORM set_config('redleader.fenced_at', extract(epoch FROM statement_timestamp())::text, true),
+      set_config('redleader.fenced_by', current_query(), true);
+    SET CONSTRAINTS redleader_fence_commit DEFERRED;
 
     -- The loop repeats after each change of the stored token.
     FOR _attempt IN 1..100 LOOP

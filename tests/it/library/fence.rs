@@ -1,6 +1,7 @@
 //! The fence that `redleader fence` prints, on real databases and through their own clients.
 
 mod database;
+mod drivers;
 mod install;
 mod late_writes;
 mod load;

@@ -109,6 +109,8 @@ fn postgresql_rejects_a_call_in_autocommit_mode() {
         "SELECT redleader_fence('job', 1)",
         "select * from public.redleader_fence('job', CAST(1 AS int8)) f",
         "/* job's fence; first */ SELECT redleader_fence('job', 1) /*controller='a',route='b'*/",
+        "SELECT 1 FROM redleader_fence('job', 1)",
+        r#"SELECT redleader_fence('job', 1)::text AS "fence""#,
         "SELECT -- the fence\n redleader_fence('a--b', 1) -- it's first\n",
     ];
     for call in calls {
@@ -120,6 +122,8 @@ fn postgresql_rejects_a_call_in_autocommit_mode() {
     session.ok("SELECT redleader_fence('a--b', 1) \\; INSERT INTO journal VALUES (\n1)");
     session.ok(r"SELECT redleader_fence(E'a\'b', 1) \; INSERT INTO journal VALUES ('1')");
     session.ok(r"BEGIN \; SELECT redleader_fence('job', 1); COMMIT");
+    session.ok("BEGIN; SET CONSTRAINTS ALL IMMEDIATE; SELECT redleader_fence('job', 1); COMMIT");
+    session.ok("BEGIN; SELECT redleader_fence('job', 1); SET CONSTRAINTS ALL IMMEDIATE; COMMIT");
     session.ok("DO $$ BEGIN PERFORM redleader_fence('job', 1); INSERT INTO journal VALUES (1); END $$");
 
     for kind in ["text", "float8", "numeric"] {
@@ -149,6 +153,8 @@ fn mariadb_installs_with_the_documented_grants() {
     assert_fences(&mut app, "job", 3);
 
     assert!(app.run(&app.call("job", 3)).unwrap_err().contains("in the transaction of the write"));
+    let prepared = "EXECUTE IMMEDIATE 'CALL redleader_fence(?, ?)' USING 'job', 3";
+    assert!(app.run(prepared).unwrap_err().contains("in the transaction of the write"));
     // PyMySQL reports the error number and the message, but not the SQLSTATE.
     assert!(app.pass("job", 1).unwrap_err().ends_with("leadership 1 is over: 3 has written (RL001)"));
     for (lock, token) in [("text", format!("'{TOKEN}'")), ("float", format!("{TOKEN}e0"))] {
@@ -179,11 +185,11 @@ fn mariadb_installs_from_a_migration_and_works_in_a_trigger() {
 }
 
 /// Upgrades a stored fence, with its privileges, while a leader has a connection open.
-fn upgrades(database: &Database, stored: &str, grant: &str) {
+fn upgrades(database: &Database, stored: &str, grant: &str, flaw: &str) {
     let mut admin = database.connect(None);
     admin.ok(&format!("{stored}\n{grant}"));
     let (code, output) = database.pipe(None, &["--check"]);
-    assert!(code != 0 && output.contains("can lose an update: install it again"), "{code}: {output}");
+    assert!(code != 0 && output.contains(&format!("{flaw}: install it again")), "{code}: {output}");
 
     let mut app = database.connect(Some("app"));
     let locks = [("my-job", TOKEN), ("other job", 7)];
@@ -214,7 +220,20 @@ fn upgrades(database: &Database, stored: &str, grant: &str) {
 #[ignore = "needs postgresql"]
 fn postgresql_upgrades_and_keeps_its_tokens() {
     let grant = "CREATE USER app; GRANT SELECT, INSERT, UPDATE ON redleader_fence TO app";
-    upgrades(&Database::postgresql(), include_str!("../../../fixtures/stored/fence-postgresql.sql"), grant);
+    upgrades(
+        &Database::postgresql(),
+        include_str!("../../../fixtures/stored/fence-postgresql.sql"),
+        grant,
+        "can lose an update",
+    );
+}
+
+#[test]
+#[ignore = "needs postgresql"]
+fn postgresql_upgrades_a_fence_that_accepts_autocommit() {
+    let stored = include_str!("../../../fixtures/stored/fence-postgresql-with-slots.sql");
+    let grant = format!("CREATE USER app; {}", example(PAGE, "PostgreSQL privileges"));
+    upgrades(&Database::postgresql(), stored, &grant, "accepts autocommit");
 }
 
 #[test]
@@ -222,5 +241,10 @@ fn postgresql_upgrades_and_keeps_its_tokens() {
 fn mariadb_upgrades_and_keeps_its_tokens() {
     let grant = "REVOKE ALL ON test.* FROM PUBLIC; DROP USER IF EXISTS ''@localhost;
                  CREATE USER app; GRANT EXECUTE ON PROCEDURE redleader_fence TO app";
-    upgrades(&Database::mariadb(), include_str!("../../../fixtures/stored/fence-mariadb.sql"), grant);
+    upgrades(
+        &Database::mariadb(),
+        include_str!("../../../fixtures/stored/fence-mariadb.sql"),
+        grant,
+        "can lose an update",
+    );
 }
