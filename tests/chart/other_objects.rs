@@ -176,9 +176,7 @@ fn policies_must_allow_the_peer_port_between_the_replicas() {
     let replicas = json!({"podSelector": {"matchLabels": {"tier": "web"}}});
     let others = json!({"podSelector": {"matchLabels": {"tier": "db"}}});
     let namespace = |name: &str| json!({"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": name}}});
-    let namespaces = |key: &str, operator: &str, value: &str| {
-        json!({"namespaceSelector": {"matchExpressions": [{"key": key, "operator": operator, "values": [value]}]}})
-    };
+    let namespaces = |key: &str, operator: &str, value: &str| json!({"namespaceSelector": {"matchExpressions": [{"key": key, "operator": operator, "values": [value]}]}});
 
     for (rule, is_enough) in [
         (from(port(9798), &replicas), true),

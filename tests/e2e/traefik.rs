@@ -94,7 +94,12 @@ pub fn install_gateway_api(cluster: &Cluster) {
 
 /// Installs the CRDs in a file from `scripts/e2e/setup`.
 fn install_definitions(cluster: &Cluster, file: &str) {
-    let path = cache().join("ingress").join(file);
+    // The Gateway API's file also has an admission policy, which has no condition to wait for.
+    let all = std::fs::read_to_string(cache().join("ingress").join(file)).expect("scripts/e2e/setup has installed it");
+    let definitions = all.split("\n---\n").filter(|document| document.contains("\nkind: CustomResourceDefinition\n"));
+    let path = cluster.root().join(file);
+    std::fs::write(&path, Vec::from_iter(definitions).join("\n---\n")).expect("the cluster's directory is writable");
+
     let path = path.to_string_lossy();
     // The CRDs are too large for the annotation of a client-side apply.
     cluster.kubectl(&["apply", "--server-side", "--validate=false", "-f", &path]);

@@ -13,7 +13,7 @@ const CHARTS: [(&str, &str); 6] = [
     (
         "charts/redleader",
         "app.image=web,app.port=8080,app.command={/web},wrap.enabled=true,proxy.enabled=true,\
-         terminationGracePeriodSeconds=46",
+         admissionPolicy.enabled=true,terminationGracePeriodSeconds=46",
     ),
     ("charts/redleader-injector", "mode=all,redis.addresses={a,b,c}"),
     ("charts/redleader-injector", "mode=label,lease.enabled=true"),
