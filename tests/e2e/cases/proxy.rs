@@ -2,7 +2,7 @@
 
 pub mod crash;
 mod followers;
-mod gated;
+pub mod gated;
 mod grpc;
 pub mod handovers;
 mod ingress_faults;

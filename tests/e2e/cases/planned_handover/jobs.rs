@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::cases::mode_all::django;
+use crate::cases::proxy::gated::{EVENTS, RESIGN};
 use crate::cases::proxy::handovers::{DELETE, Event, PROXY, PROXY_BEHIND_ROUTE, ROLLOUT};
 use crate::cases::proxy::ingress_rollouts::move_ingress;
 use crate::cases::unreachable::shared::GATED;
@@ -27,11 +28,6 @@ const COMPLETE: Duration = Duration::from_secs(19);
 /// Requests per second.
 const RATE: u64 = 10;
 const TIMEOUT: Duration = Duration::from_secs(10);
-
-const RESIGN: Event = ("resign", |release, leader| {
-    release.hand_over(leader);
-    release.pods().len()
-});
 
 pub fn by_default(cluster: &Cluster) {
     assert_undisturbed(&each_event(Site::install(cluster, "finish-default", &[PROXY])));
@@ -86,7 +82,7 @@ pub fn behind_an_ingress(cluster: &Cluster) {
 
 fn each_event(mut site: Site<'_>) -> Calls {
     let requests = call(&site.release.service());
-    for event in [RESIGN, DELETE, ROLLOUT] {
+    for event in EVENTS {
         site.interrupt_job(event);
     }
     site.finish(requests)
