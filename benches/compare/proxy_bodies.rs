@@ -5,15 +5,15 @@ use std::thread;
 use crate::numbers::{number_of_runs, short, table};
 use crate::page::Text;
 use crate::proxies::{BODY, Path, Program, Protocol, Proxies, Role, Route, version};
-use crate::wrk::{Reuse, Traffic, pin, two_cpus};
+use crate::wrk::{Load, Reuse, Traffic, pin, two_cpus};
 use test_support::{Nginx, Port, Released, percentile, scale};
 
 const KIB: usize = 1024;
 const MIB: usize = 1024 * KIB;
 
 /// The app's files, whose path is their size. The last two are sizes for which nothing was tuned.
-const FILES: [(&str, usize); 5] =
-    [("1k", KIB), ("64k", 64 * KIB), ("4m", 4 * MIB), ("20k", 20 * KIB), ("300k", 300 * KIB)];
+const FILES: [(&str, usize); 6] =
+    [("1k", KIB), ("8k", 8 * KIB), ("64k", 64 * KIB), ("4m", 4 * MIB), ("20k", 20 * KIB), ("300k", 300 * KIB)];
 const SMALL: Traffic = Traffic { path: "/1k", upload: 0, connections: 32, reuse: Reuse::KeepAlive, seconds: 1 };
 /// Few connections leave few transfers unfinished at the end of a run.
 const LARGE: Traffic = Traffic { path: "/4m", connections: 8, ..SMALL };
@@ -62,15 +62,15 @@ impl Bench {
         (route.busy_us() - before) / load.requests
     }
 
-    /// Returns the median latency of small requests on one connection, while eight others download large files.
-    fn latency_alongside_downloads_us(&self, route: &Route, downloads: Traffic) -> f64 {
+    /// Requests a small file on one connection, while eight others download large files.
+    fn alongside_downloads(&self, route: &Route, path: &'static str, downloads: Traffic) -> Load {
         thread::scope(|scope| {
             scope.spawn(|| Traffic { seconds: 3, ..downloads }.send(&route.address, self.app_cpu));
 
             // Without the downloads, requests are many times as frequent, and would decide the median.
-            let small = Traffic { connections: 1, ..SMALL };
+            let small = Traffic { path, connections: 1, ..SMALL };
             let _warm_up = small.send(&route.address, self.proxy_cpu);
-            small.send(&route.address, self.proxy_cpu).p50_us
+            small.send(&route.address, self.proxy_cpu)
         })
     }
 
@@ -148,10 +148,16 @@ pub fn measure() -> Text {
     let mut latency = Vec::new();
     for (setting, downloads) in DOWNLOADS {
         for path in ON_LEADER {
-            let medians = bench.medians(ALL, path, |route| bench.latency_alongside_downloads_us(route, downloads));
+            let medians = bench.medians(ALL, path, |route| bench.alongside_downloads(route, "/1k", downloads).p50_us);
             latency.push(Comparison { name: format!("{path}, {setting}"), medians });
         }
     }
+
+    let (_, with_sendfile) = DOWNLOADS[0];
+    let tail_latency = ON_LEADER.map(|path| {
+        let medians = bench.medians(ALL, path, |route| bench.alongside_downloads(route, "/8k", with_sendfile).p99_us);
+        Comparison { name: path.to_string(), medians }
+    });
 
     let other_paths = bench.other_paths();
     bench.proxies.assert_same_leaders();
@@ -190,13 +196,17 @@ It includes the wait for nginx, which serves the downloads too.
 Debian's configuration has `sendfile on`, and the tables above have nginx's built-in default, `sendfile off`.
 With that default, nginx writes a file until its socket is full, so on a host where the proxy keeps up with it, a small request waits in nginx for whole downloads.
 
-{latency}",
+{latency}
+The next table shows the p99 latency in µs of requests for 8 KiB, with `sendfile on`.
+
+{tail_latency}",
         nginx = version("nginx"),
         small = SMALL.connections,
         large = LARGE.connections,
         seconds = SMALL.seconds,
         cpu = compared("traffic", &cpu),
         latency = compared("path", &latency),
+        tail_latency = compared("path", &tail_latency),
     );
     Text { title: "Large bodies through the proxy", headline, body }
 }

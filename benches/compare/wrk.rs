@@ -10,7 +10,7 @@ const REPORT: &str = r#"
 function done(summary, latency)
     local e = summary.errors
     local errors = e.connect + e.read + e.write + e.status + e.timeout
-    print("result", summary.requests, summary.duration, latency:percentile(50), errors)
+    print("result", summary.requests, summary.duration, latency:percentile(50), latency:percentile(99), errors)
 end
 "#;
 
@@ -48,6 +48,7 @@ pub struct Load {
     pub requests: f64,
     pub duration_us: f64,
     pub p50_us: f64,
+    pub p99_us: f64,
 }
 
 impl Traffic {
@@ -72,7 +73,9 @@ impl Traffic {
         let result = output.stdout.lines().find_map(|line| line.strip_prefix("result")).unwrap_or_default();
         let numbers: Vec<f64> = result.split_whitespace().map(|number| number.parse().unwrap()).collect();
         match numbers[..] {
-            [requests, duration_us, p50_us, 0.0] if requests > 0.0 => Load { requests, duration_us, p50_us },
+            [requests, duration_us, p50_us, p99_us, 0.0] if requests > 0.0 => {
+                Load { requests, duration_us, p50_us, p99_us }
+            }
             _ => panic!("wrk or one of its requests failed:\n{}{}", output.stdout, output.stderr),
         }
     }

@@ -31,6 +31,7 @@ proxy:
   drainTimeout: ""
   startupCheck: ""
   routingDelay: ""
+  checkIstioPolicies: true
 replicasService: {type: ClusterIP, labels: {}, annotations: {}, spec: {}}
 ingress: {enabled: false, className: "", annotations: {}, hosts: [], tls: [], backend: ""}
 httpRoute: {enabled: false, annotations: {}, parentRefs: [], hostnames: [], rules: [], backend: ""}

@@ -5,6 +5,8 @@
 growsTerminationPeriod: true
 # The library has no default, because it cannot know whether another chart's Service selects the role label.
 defaultMode: label
+# The chart knows everything that uses the service account, so its admission policy also matches the account by name.
+ownsPodSpec: true
 
 defaults:
   app:

@@ -109,6 +109,9 @@ proxy:
   startupCheck: ""
   # Time for which a terminating pod keeps forwarding, so that Services and load balancers can remove it. Defaults to 5s.
   routingDelay: ""
+  # Reject Istio policies that clients could bypass through the proxy's ports. If the cluster has Istio's API, Helm needs
+  # the permission to list them.
+  checkIstioPolicies: true
 
 ## Services and ingress
 
@@ -464,11 +467,14 @@ rbac:
   rules: []
 
 networkPolicy:
-  # Allow only the replicas to reach the chart's own Redis nodes, and only `networkPolicy.from` to reach redleader's
-  # port. The app's ports and proxy ports stay open, and only the replicas may reach the proxy's peer port.
+  # Allow only the replicas to reach the chart's own Redis nodes and the proxy's peer port, and only the listed clients
+  # to reach the other ports.
   enabled: false
-  # Sources outside the pod that may read metrics and `/leader`, as `from` in a NetworkPolicy. If empty, all are
-  # allowed.
+  # The clients of the app's ports and of their proxy ports, which you must choose with `networkPolicy.enabled`: a list
+  # as `from` in a NetworkPolicy, `all`, or `none` if your own policies admit them.
+  appFrom: null
+  # Sources outside the pod that may read metrics and `/leader`, as `from` in a NetworkPolicy. Defaults to
+  # `networkPolicy.appFrom`.
   from: []
   # Additional sources that may reach the chart's Redis nodes, such as apps that share them, as `from` in a
   # NetworkPolicy.
@@ -477,8 +483,8 @@ networkPolicy:
 admissionPolicy:
   # Restrict the pods' service account to changing the role of its own pod and of a former leader. Creates
   # cluster-scoped objects, and requires Kubernetes 1.30. Defaults to true if the chart's Role lets the pods patch pods.
-  # You must set it if the policy could restrict others: with `app.serviceAccountToken`, `wrap.enabled`, `rbac.rules`, or
-  # without `serviceAccount.create`.
+  # You must set it if the policy could restrict others: with `app.serviceAccountToken` or `rbac.rules`, or without
+  # `serviceAccount.create`.
   enabled: null
 
 # The pods' security context; the default complies with Pod Security `restricted`. null omits it.

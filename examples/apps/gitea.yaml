@@ -24,9 +24,6 @@ wrap:
 proxy:
   enabled: true
   startupCheck: /api/healthz
-admissionPolicy:
-  # The app shares the sidecar's service account, and changes no pods with it.
-  enabled: true
 podSecurityContext:
   runAsUser: 1000
   fsGroup: 1000

@@ -18,9 +18,6 @@ proxy:
   enabled: true
   # Node-RED opens its port before its flows run, so one of your flows has to answer this path: see README.md.
   startupCheck: /ready
-admissionPolicy:
-  # The app shares the sidecar's service account, and changes no pods with it.
-  enabled: true
 podSecurityContext:
   runAsUser: 1000
   fsGroup: 1000

@@ -17,9 +17,6 @@ wrap:
 proxy:
   enabled: true
   startupCheck: /-/ready
-admissionPolicy:
-  # The app shares the sidecar's service account, and changes no pods with it.
-  enabled: true
 podSecurityContext:
   runAsUser: 65534
   fsGroup: 65534

@@ -12,9 +12,8 @@ const ENABLED: &str = "admissionPolicy.enabled=true";
 const DISABLED: &str = "admissionPolicy.enabled=false";
 
 /// Values with which more than redleader may use the service account, and the words with which the error names them.
-const SHARED: [(&str, &str); 5] = [
+const SHARED: [(&str, &str); 4] = [
     ("app.serviceAccountToken=true", "with app.serviceAccountToken,"),
-    ("wrap.enabled=true,app.command={/web}", "with wrap.enabled,"),
     ("app.volumeMounts[0].name=redleader-token,app.volumeMounts[0].mountPath=/token", "volume redleader-token,"),
     ("serviceAccount.create=false,serviceAccount.name=team", "with serviceAccount.create=false,"),
     ("rbac.rules[0].apiGroups={apps},rbac.rules[0].resources={deployments},rbac.rules[0].verbs={get}", "rbac.rules,"),
@@ -75,6 +74,7 @@ fn a_release_has_the_policy_exactly_if_its_role_may_patch_pods() {
         for (values, patches) in [
             ("mode=label", true),
             ("mode=gate", true),
+            ("wrap.enabled=true,app.command={/web}", true),
             ("mode=readiness,publish.label=true", true),
             ("mode=readiness,publish.condition=true", true),
             ("mode=readiness,publish.deletionCost=true", true),
@@ -159,18 +159,22 @@ fn kubernetes_1_29_needs_the_opt_out_only_if_the_role_may_patch_pods() {
 
 #[test]
 #[ignore = "needs helm"]
-fn only_the_librarys_own_role_marks_the_account() {
+fn the_policy_finds_the_account_by_its_mark_in_any_namespace() {
     const BY_NAME: &str = r#"request.userInfo.username == "system:serviceaccount:shop:web""#;
     const MARK: &str = "limited-by:redleader-shop.web";
     let render = |chart, values| objects_with(chart, &["fullnameOverride=web", values], &["-n", "shop"]).unwrap();
 
-    let library = render(OWN, "rbac.create=true");
-    assert!(restricted_accounts(&library).contains(&format!("name('{MARK}')")));
-    assert!(find(&library, "Role").unwrap()["rules"].to_string().contains(MARK));
+    for chart in [MAIN, OWN] {
+        let objects = render(chart, "rbac.create=true");
+        assert!(restricted_accounts(&objects).contains(&format!("name('{MARK}')")));
+        assert!(find(&objects, "Role").unwrap()["rules"].to_string().contains(MARK));
+        assert!(find(&objects, "ValidatingAdmissionPolicyBinding").unwrap()["spec"]["matchResources"].is_null());
+        // The library cannot see what else uses the account.
+        assert_eq!(restricted_accounts(&objects).contains(BY_NAME), chart == MAIN);
 
-    // A Role that the user writes has no mark.
-    assert_eq!(restricted_accounts(&render(OWN, "rbac.create=false,admissionPolicy.enabled=true")), BY_NAME);
-    assert_eq!(restricted_accounts(&render(MAIN, "rbac.create=true")), BY_NAME);
+        // A Role that the user writes has no mark.
+        assert_eq!(restricted_accounts(&render(chart, "rbac.create=false,admissionPolicy.enabled=true")), BY_NAME);
+    }
 }
 
 /// An uninstall deletes no hooks. Flux and Kustomize post-renderers reject two objects of one name, even in hooks.

@@ -38,7 +38,7 @@ fn other_apps_need_no_answer_and_get_no_proxy() {
         for values in [
             &["mode=all"][..],
             &["app.port=null"],
-            &["wrap.enabled=true,app.command={a},admissionPolicy.enabled=true"],
+            &["wrap.enabled=true,app.command={a}"],
             &[ONLY_DB, "app.ports[0].protocol=UDP"],
             &[ONLY_DB, "app.ports[0].proxy=none"],
             &["service.spec.clusterIP=None"],

@@ -70,7 +70,7 @@ fn every_container_has_the_default_lock_of_the_namespace_of_its_pod() {
     for values in [
         "--set=wrap.enabled=false".to_owned(),
         format!("--set-json=extraEnv={own_variable}"),
-        format!("--set-json=wrap.enabled=true,admissionPolicy.enabled=true,app.env={own_variable}"),
+        format!("--set-json=wrap.enabled=true,app.env={own_variable}"),
     ] {
         let manifest = render_lines(chart.path().to_str().unwrap(), &["--namespace=default", APP, &values]).unwrap();
         for namespace in ["default", "staging", "production"] {

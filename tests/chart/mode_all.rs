@@ -87,10 +87,7 @@ fn values_that_keep_requests_from_standbys_are_rejected_with_their_reason() {
     for chart in [MAIN, OWN] {
         for (values, reason) in [
             (&["proxy.enabled=true"][..], "the proxy passes requests only to the leader's app"),
-            (
-                &["wrap.enabled=true,app.command={a},admissionPolicy.enabled=true"],
-                "a standby would have no running app",
-            ),
+            (&["wrap.enabled=true,app.command={a}"], "a standby would have no running app"),
             (&[INGRESS, "ingress.backend=leader"], "ingress.backend leader cannot be used in mode all"),
             (&[ROUTE, "httpRoute.backend=leader"], "httpRoute.backend leader cannot be used in mode all"),
         ] {

@@ -9,7 +9,7 @@ use crate::compatibility::{MAIN, main_chart_with, render, render_lines};
 use crate::handover::object;
 
 const APP: &str = "app.image=web,app.port=8080,proxy.enabled=false";
-const WRAPPER: &str = "wrap.enabled=true,app.command={a},admissionPolicy.enabled=true";
+const WRAPPER: &str = "wrap.enabled=true,app.command={a}";
 const SELECTS_ROLE: &str = "redleader.dev/role: leader";
 const PUBLISHES_LABEL: &str = "REDLEADER_KUBE_LABEL";
 

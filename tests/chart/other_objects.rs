@@ -232,12 +232,18 @@ fn only_policies_that_select_the_replicas_count() {
 #[ignore = "needs helm"]
 fn policies_of_the_release_count_as_they_will_be() {
     let blocks = || ingress(&[port(8080)]);
+    let own_policy = |clients: &str| format!("networkPolicy.enabled=true,networkPolicy.appFrom{clients}");
 
-    check(&[blocks()], "networkPolicy.enabled=true", &[]);
+    check(&[blocks()], &own_policy("=all"), &[]);
+    for clients in ["=none", "[0].podSelector.matchLabels.app=gateway"] {
+        check(&[blocks()], &own_policy(clients), &["NetworkPolicy mine", "but not to the proxy port 9080"]);
+        // The chart's policy opens the peer port.
+        check(&[ingress(&[port("app")])], &own_policy(clients), &[]);
+    }
     let extra = "extraObjects[0].apiVersion=networking.k8s.io/v1,extraObjects[0].kind=NetworkPolicy";
     check(&[blocks(), egress(&[port(53)])], extra, &[]);
 
     // The chart's policy has no egress rules, and an upgrade without it deletes it.
-    check(&[egress(&[port(53)])], "networkPolicy.enabled=true", &["allow egress"]);
+    check(&[egress(&[port(53)])], &own_policy("=all"), &["allow egress"]);
     check(&[blocks(), in_release(ingress(&[json!({})]), "r", "shop")], NO_VALUES, &["NetworkPolicy mine"]);
 }

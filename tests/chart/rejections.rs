@@ -3,8 +3,7 @@
 use crate::compatibility::{INJECTOR, MAIN, render_lines};
 
 pub(crate) const APP: &str = "app.image=example/app:1,app.port=8080,proxy.enabled=false";
-pub(crate) const WRAP: &str =
-    "wrap.enabled=true,app.image=example/app:1,app.command={/bin/worker},admissionPolicy.enabled=true";
+pub(crate) const WRAP: &str = "wrap.enabled=true,app.image=example/app:1,app.command={/bin/worker}";
 const PROXY: &str =
     "app.image=example/app:1,app.port=8080,proxy.enabled=true,proxy.forwardedFor=keep,redis.addresses={a}";
 const INGRESS: &str = "ingress.enabled=true,ingress.hosts[0].host=app.example.com";

@@ -38,7 +38,7 @@ fn every_boolean_value_of_every_chart_follows_one_rule() {
     }
     let with = |text| {
         let keys = ["enabled", "autoscaled", "openshift", "appReady.detect", "lease.enabled", "networkPolicy.enabled"];
-        render(MAIN, &keys.map(|key| (key, text))).unwrap()
+        render(MAIN, &[&keys.map(|key| (key, text))[..], &[("networkPolicy.appFrom", "all")]].concat()).unwrap()
     };
     assert_eq!(with("'true'"), with("true"));
     let empty = render(MAIN, &[("nodes.enabled", "''"), ("pdb.enabled", "''"), ("autoscaled", "''")]);

@@ -13,10 +13,10 @@ fn the_redis_secret_is_mounted_and_fixes_the_backend_in_the_selector() {
     for (flag, kind) in [("--kind=deployment", "Deployment"), ("--kind=statefulset", "StatefulSet")] {
         let output = App::new().inject(&[NODES, "--redis-secret", "nodes", flag]);
         let spec = &output.added(kind)["spec"];
-        assert_eq!((&spec["selector"]["matchLabels"], &spec["template"]["metadata"]["labels"]), (&labels, &labels));
+        assert_eq!(spec["selector"]["matchLabels"], labels);
+        assert_eq!(spec["template"]["metadata"]["labels"]["redleader.dev/backend"], "redis");
         let pod = &spec["template"]["spec"];
         assert_eq!(named(&pod["volumes"], "redleader-redis")["secret"]["secretName"], "nodes");
-        assert_eq!(pod["affinity"], with_env.pod()["affinity"]);
         assert_eq!(output.added("Role"), &Value::Null);
     }
     // Without the flag, an existing install keeps its selector.

@@ -8,6 +8,7 @@ mod backend;
 mod budgets;
 mod chart;
 mod clients;
+mod exclusion;
 mod input;
 mod kind;
 mod kubectl;

@@ -12,8 +12,10 @@ fn the_original_only_loses_its_replica_and_the_new_pods_wait_for_it() {
     assert_eq!(output.get("Deployment", "wiki"), stopped.get("Deployment", "wiki"));
 
     let spec = &output.added("Deployment")["spec"];
-    let labels = json!({"app": "wiki", "redleader.dev/workload": "wiki-ha"});
-    assert_eq!((&spec["selector"]["matchLabels"], &spec["template"]["metadata"]["labels"]), (&labels, &labels));
+    let mut labels = json!({"app": "wiki", "redleader.dev/workload": "wiki-ha"});
+    assert_eq!(spec["selector"]["matchLabels"], labels);
+    labels["redleader.dev/lock-id"] = "lease-0b1d31a1".into();
+    assert_eq!(spec["template"]["metadata"]["labels"], labels);
     assert_eq!(spec["replicas"], 2);
     assert_eq!(spec["strategy"]["rollingUpdate"], json!({"maxSurge": "100%", "maxUnavailable": 0}));
     let expressions = json!([

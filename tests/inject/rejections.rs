@@ -127,8 +127,8 @@ fn storage_and_scheduling_that_fit_only_one_pod() {
     apart_from("wiki").is_rejected(&[], &["podAntiAffinity", "make it preferred"]);
     let apart_from_database = apart_from("db").inject(&[]);
     assert_eq!(apart_from_database.pod()["affinity"]["podAntiAffinity"][REQUIRED][0], rule("db")[0]);
-    apart_from_database.warns(&["1.32 to 1.34", "five minutes"]);
-    App::new().inject(&[]).does_not_say("1.32 to 1.34");
+    apart_from_database.warns(&["1.32 to 1.36", "five minutes"]);
+    App::new().inject(&[]).does_not_say("1.32 to 1.36");
     for windows in [json!({"os": {"name": "windows"}}), json!({"nodeSelector": {"kubernetes.io/os": "windows"}})] {
         App::new().with_pod(windows).is_rejected(&[], &["windows", "only on Linux"]);
     }

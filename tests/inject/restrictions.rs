@@ -54,11 +54,31 @@ fn a_rule_that_restricts_the_port_of_the_app_must_cover_the_proxy_port() {
         app.without("Service").inject(&[]);
     }
 
-    for ports in [&[8080, 9080][..], &[22]] {
+    for ports in [&[8080, 9080, 9798][..], &[22]] {
         for (app, _) in restricting(ports) {
             app.inject(&[]).does_not_say(REMEDY);
         }
     }
+}
+
+#[test]
+fn a_kind_of_policy_that_restricts_the_app_must_close_the_peer_port() {
+    const CLOSE: &str = "closes port 9798 to all but the replicas";
+    for ports in [&[8080, 9080][..], &[9080]] {
+        for (app, rule) in restricting(ports) {
+            app.is_rejected(&[], &[rule, CLOSE]);
+        }
+    }
+
+    let admin =
+        || with_policy(ISTIO, "AuthorizationPolicy", &authorization("DENY", &json!({"ports": ["8080", "9080"]})));
+    let mut only_replicas = authorization("DENY", &json!({"ports": ["9798"]}));
+    only_replicas["rules"][0]["from"] = json!([{"source": {"notServiceAccounts": ["wiki"]}}]);
+    admin().add(ISTIO, "AuthorizationPolicy", json!({"spec": only_replicas})).inject(&[]);
+
+    // Every client in the mesh has mTLS.
+    let strict = json!({"portLevelMtls": {"9798": {"mode": "STRICT"}}});
+    admin().add(ISTIO, "PeerAuthentication", json!({"spec": strict})).is_rejected(&[], &[CLOSE]);
 }
 
 #[test]
@@ -68,7 +88,7 @@ fn each_rule_needs_the_proxy_port_itself() {
     with_policy(ISTIO, "AuthorizationPolicy", &denials).is_rejected(&[], &["spec.rules[1]", REMEDY]);
 
     let rule = |ports: Value| json!([{"toPorts": [{"ports": ports}]}]);
-    let both = json!([{"port": "8080"}, {"port": "9080"}]);
+    let both = json!([{"port": "8080"}, {"port": "9080"}, {"port": "9798"}]);
     let mixed = json!({"ingressDeny": rule(both), "ingress": rule(json!([{"port": "8080"}]))});
     with_policy(CILIUM, "CiliumNetworkPolicy", &mixed).inject(&[]).warns(&[REMEDY]);
 }
@@ -89,7 +109,7 @@ fn a_range_that_has_the_port_of_the_app_must_have_the_proxy_port() {
     for app in ranges(9079) {
         app.is_rejected(&[], &[REMEDY]);
     }
-    for app in ranges(8079).into_iter().chain(ranges(9080)) {
+    for app in ranges(8079).into_iter().chain(ranges(9798)) {
         app.inject(&[]);
     }
 }

@@ -10,7 +10,7 @@ use crate::app::{App, named};
 /// The protocol of the recorded Deployment, whose manifests do not show one.
 const TCP: &str = "--port=tcp:8080";
 
-fn stored(name: &str) -> App {
+pub fn stored(name: &str) -> App {
     App::parse(&std::fs::read_to_string(format!("tests/fixtures/stored/inject-{name}.yaml")).unwrap())
 }
 
@@ -21,13 +21,16 @@ fn references(object: &Value) -> Value {
     let pod = &spec["template"]["spec"];
     let app = &pod["containers"][0];
     let volumes = pod["volumes"].as_array().into_iter().flatten();
+    // No selector has this label.
+    let mut pod_labels = spec["template"]["metadata"]["labels"].as_object().cloned().unwrap_or_default();
+    pod_labels.remove("redleader.dev/lock-id");
     let rules = object["rules"].as_array().into_iter().flatten();
 
     json!({
         "labels": object["metadata"]["labels"],
         "selector": spec["selector"],
         "podSelector": spec["podSelector"],
-        "podLabels": spec["template"]["metadata"]["labels"],
+        "podLabels": pod_labels,
         "serviceAccountName": pod["serviceAccountName"],
         "roleRef": object["roleRef"],
         "subjects": object["subjects"],

@@ -24,4 +24,5 @@ mod requests;
 mod responses;
 mod reuse;
 mod settings;
+mod slow_downloads;
 mod streams;

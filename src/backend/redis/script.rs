@@ -298,7 +298,7 @@ pub(crate) fn fingerprint<'a>(urls: impl Iterator<Item = &'a NodeUrl>) -> String
 }
 
 /// Computes 32-bit FNV-1a. The hash is stored on nodes and must be stable, which no hasher in `std` guarantees.
-fn fnv1a(text: &str) -> u32 {
+pub(crate) fn fnv1a(text: &str) -> u32 {
     text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }
 

@@ -21,6 +21,14 @@ pub struct TargetArgs {
     /// The name must be 1 to 512 bytes long and must not contain control characters.
     #[arg(long, value_name = "NAME", env = "REDLEADER_LOCK", hide_env_values = true)]
     pub lock: Option<String>,
+    /// Use the lock `redleader:NAMESPACE/NAME` unless `--lock` is set, where NAMESPACE is that of POD_NAMESPACE.
+    ///
+    /// A copy of the manifests in another namespace then has a lock of its own.
+    #[arg(long, value_name = "NAME", env = "REDLEADER_APP_NAME", hide_env_values = true)]
+    pub app_name: Option<String>,
+    /// The namespace for `app_name`.
+    #[arg(skip)]
+    pub pod_namespace: Option<String>,
     /// Use this Kubernetes Lease as the lock, instead of `--lock` and `--redis`.
     ///
     /// With a Lease, `--ttl` defaults to 15s, and `--renew-every` and `--node-timeout` default to ttl/5. See

@@ -97,6 +97,9 @@ fn read_other_variables(command: &mut Command, matches: &ArgMatches) {
         Command::Install(_) | Command::Completions(_) | Command::Watchdog(_) | Command::DieWithParent(_) => return,
     };
 
+    // Every command in a pod must find the same lock, and not all of them have `--pod-namespace`.
+    let [_, namespace_variable, _] = POD_VARIABLES;
+    target.pod_namespace = pod_variable(namespace_variable);
     target.timing.is_ttl_default = is_default(matches, "ttl");
     read_secrets(&mut target.redis, matches);
 }
@@ -125,14 +128,18 @@ fn read_own_control(endpoints: &mut EndpointArgs, matches: &ArgMatches) {
     }
 }
 
-/// Falls back to [`POD_VARIABLES`] for unset flags. An empty variable counts as unset, because a manifest entry without
-/// a value produces one.
+/// Reads one of [`POD_VARIABLES`]. An empty one counts as unset, because a manifest entry without a value produces it.
+fn pod_variable(name: &str) -> Option<String> {
+    std::env::var_os(name)?.into_string().ok().filter(|value| !value.is_empty())
+}
+
+/// Falls back to [`POD_VARIABLES`] for unset flags.
 fn read_pod_variables(pod: &mut PodArgs) {
     for (value, variable) in
         [&mut pod.pod_name, &mut pod.pod_namespace, &mut pod.pod_uid].into_iter().zip(POD_VARIABLES)
     {
         if value.is_none() {
-            *value = std::env::var_os(variable).and_then(|v| v.into_string().ok()).filter(|v| !v.is_empty());
+            *value = pod_variable(variable);
         }
     }
 }

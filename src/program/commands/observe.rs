@@ -49,7 +49,7 @@ pub(crate) struct NodeState {
     pub latency: Option<Duration>,
     /// The reason why the reply does not count as a vote.
     pub error: Option<Kind>,
-    /// The message of that error, for a Lease.
+    /// The message of that error for a Lease, or a likely mistake in the credentials that a Redis node has rejected.
     pub detail: Option<String>,
     /// The reason why the node would reject a new leader even if the lock is free, if that was checked.
     pub rejection: Option<Kind>,
@@ -354,7 +354,8 @@ impl NodeState {
     #[must_use]
     pub(crate) fn advice(&self) -> Option<String> {
         if let Some(kind) = self.error.or(self.rejection) {
-            return Some(format!("{}: {}", kind.as_str(), kind.advice()));
+            let detail = self.detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default();
+            return Some(format!("{}: {}{detail}", kind.as_str(), kind.advice()));
         }
         match self.vote {
             Vote::Quarantined => Some("new to this lock or restarted: it may have forgotten a grant".to_owned()),

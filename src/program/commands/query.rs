@@ -106,6 +106,13 @@ impl LockReader {
             seen.nodes[0].detail = self.inbox.last_error.borrow().as_ref().map(|failure| failure.text.clone());
         }
 
+        for (node, settings) in seen.nodes.iter_mut().zip(&self.target.nodes) {
+            if node.error.is_some_and(|kind| kind.general() == Kind::Auth) {
+                let limit = self.deadline(limit).since(clock::now());
+                node.detail = timeout(limit, probe::credentials_hint(settings)).await.unwrap_or_default();
+            }
+        }
+
         if seen.is_open() {
             // An observation only reads, so check separately whether a node would reject a new leader's writes.
             for (node, rejection) in seen.nodes.iter_mut().zip(self.rejections(self.deadline(limit)).await) {

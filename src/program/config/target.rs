@@ -87,16 +87,28 @@ impl Target {
 
 fn lock(args: &TargetArgs, errors: &mut ConfigErrors) -> Option<LockName> {
     const FLAG: &str = "--lock";
-    let Some(name) = &args.lock else {
-        errors.add(FLAG, ValueError::Required { variable: "REDLEADER_LOCK" });
-        return None;
+    let name = match (&args.lock, &args.app_name) {
+        (Some(name), _) => name.clone(),
+        (None, Some(app)) => errors.check("--app-name", lock_in_namespace(app, args.pod_namespace.as_deref()))?,
+        (None, None) => {
+            errors.add(FLAG, ValueError::Required { variable: "REDLEADER_LOCK" });
+            return None;
+        }
     };
-    let name = errors.not_empty(FLAG, Some(name))?;
+    let name = errors.not_empty(FLAG, Some(&name))?;
     let name = errors.check(FLAG, value::lock_name(name))?;
     if let Some(issue) = value::lock_name_warning(&name) {
         errors.warn(format!("{FLAG}: the name {issue}; replicas that get it in another way may use a different lock"));
     }
     Some(name)
+}
+
+/// Returns the name of an app's lock in the form that the charts use.
+fn lock_in_namespace(app: &str, namespace: Option<&str>) -> Result<String, ValueError> {
+    let app = value::lock_name(app)?;
+    let remedy = "needs POD_NAMESPACE in the environment (fieldRef metadata.namespace): add that, or set --lock";
+    let namespace = namespace.ok_or(ValueError::Invalid(remedy))?;
+    Ok(format!("redleader:{namespace}/{}", app.as_str()))
 }
 
 fn timing(args: &TimingArgs, is_lease: bool, errors: &mut ConfigErrors) -> Option<Timing> {

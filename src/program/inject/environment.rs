@@ -109,6 +109,12 @@ impl Environment {
         }
     }
 
+    /// Like [`Self::literal`], but also returns a value that has references.
+    pub(super) fn as_written(&self, name: &str) -> Option<&str> {
+        let entry = self.entries.iter().rfind(|entry| entry["name"] == name);
+        self.literal(name).or_else(|| entry?["value"].as_str())
+    }
+
     /// Adds an environment variable, unless the user has set it.
     pub(super) fn set_default(&mut self, name: &str, value: &str) {
         if !self.has(name) {

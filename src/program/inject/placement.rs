@@ -5,20 +5,19 @@ use serde_json::{Value, json};
 
 use super::edit::push;
 use super::object::{has, items, selects};
-use super::original::LABEL;
 use super::pod::HOST;
 use super::report::Report;
 use super::storage::Reach;
 use super::workload::Workload;
 use crate::program::config::WorkloadKind;
 
-const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+pub(super) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
-const OS: &str = "kubernetes.io/os";
+pub(super) const OS: &str = "kubernetes.io/os";
 const LINUX: &str = "linux";
 
 /// The label that a Deployment gives each pod.
-const TEMPLATE_HASH_LABEL: &str = "pod-template-hash";
+pub(super) const TEMPLATE_HASH_LABEL: &str = "pod-template-hash";
 /// The label that a StatefulSet gives each pod.
 pub(super) const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 
@@ -26,7 +25,6 @@ pub(super) const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 pub(super) fn place(workload: &Workload<'_>, kind: WorkloadKind, reach: &Reach, pod: &mut Value, report: &mut Report) {
     check_own_anti_affinity(workload, kind, reach, report);
     select_linux(workload, pod, report);
-    push(&mut pod["affinity"]["podAntiAffinity"][REQUIRED], apart_from_original(workload));
 
     let term = |key: &str| json!({"labelSelector": workload.new_pods(), "topologyKey": key});
     let spreads = items(&workload.pod.topology_spread_constraints);
@@ -63,19 +61,7 @@ fn select_linux(workload: &Workload<'_>, pod: &mut Value, report: &mut Report) {
     pod["nodeSelector"][OS] = LINUX.into();
 }
 
-/// Returns the term that keeps a new pod from starting while the original has a pod anywhere, because that pod does
-/// not take the lock. The scheduler applies it in both directions, so it also covers a rollback.
-fn apart_from_original(workload: &Workload<'_>) -> Value {
-    // Helm's test pods and hook Jobs often have the workload's labels, but not the one that its controller adds.
-    let from_controller = if workload.spec.stateful().is_some() { POD_NAME_LABEL } else { TEMPLATE_HASH_LABEL };
-    let mut selector = json!(workload.spec.selector());
-    push(&mut selector["matchExpressions"], json!({"key": LABEL, "operator": "DoesNotExist"}));
-    push(&mut selector["matchExpressions"], json!({"key": from_controller, "operator": "Exists"}));
-    // All Linux nodes have the same value for this key.
-    json!({"labelSelector": selector, "topologyKey": OS})
-}
-
-/// Rejects a rule of the original that would leave a replica pending, and warns of one that delays the replicas.
+/// Rejects a rule of the original that would leave a replica pending.
 fn check_own_anti_affinity(workload: &Workload<'_>, kind: WorkloadKind, reach: &Reach, report: &mut Report) {
     let rules = workload.pod.affinity.as_ref().and_then(|affinity| affinity.pod_anti_affinity.as_ref());
     let terms = rules.map_or(&[][..], |rules| items(&rules.required_during_scheduling_ignored_during_execution));
@@ -87,11 +73,5 @@ fn check_own_anti_affinity(workload: &Workload<'_>, kind: WorkloadKind, reach: &
         let problem =
             "a required podAntiAffinity selects the workload's own pods, which would block standbys or a rollout";
         report.reject(workload.object, format!("{problem}: remove it, or make it preferred"));
-    } else if !terms.is_empty() {
-        // https://github.com/kubernetes/kubernetes/issues/134393
-        report.warn(
-            "on Kubernetes 1.32 to 1.34, the pod's own required podAntiAffinity can delay the first install by five \
-             minutes: delete the Pending replicas once the original pod is gone",
-        );
     }
 }

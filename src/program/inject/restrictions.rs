@@ -1,8 +1,9 @@
 //! The rules of service meshes and network plugins that restrict a port by its number.
 //!
 //! Such a rule would stop applying when clients reach the proxy port instead. A rule that admits a port by number fails
-//! closed, so it only gets a warning.
+//! closed, so it only gets a warning. The peer port leads to the app too, so it needs a rule as well.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use serde_json::Value;
@@ -30,11 +31,23 @@ impl Restriction {
     }
 }
 
-/// Rejects each rule that restricts a port of the app, but not its proxy port.
+/// Rejects each rule that restricts a port of the app, but not its proxy port, and each kind of policy that restricts
+/// those, but not the peer port.
 pub(super) fn check(workload: &Workload<'_>, ports: &Ports<'_>, report: &mut Report) {
+    let mut first_of_kind = BTreeMap::new();
+    let mut kinds_with_peer_port = BTreeSet::new();
+
     // A policy in another namespace can apply too, such as one in Istio's root namespace.
     for policy in workload.input.iter().filter(|object| !object.is_hook()) {
         for restriction in restrictions(workload, policy) {
+            let kind = (policy.group, policy.kind);
+            if ports.proxied.iter().any(|port| restriction.covers(port.number) || restriction.covers(port.proxy_port)) {
+                first_of_kind.entry(kind).or_insert((policy, restriction.rule.clone()));
+            }
+            if restriction.covers(ports.peer) {
+                kinds_with_peer_port.insert(kind);
+            }
+
             let is_bypassed = |port: &&Proxied| restriction.covers(port.number) && !restriction.covers(port.proxy_port);
             let bypassed: Vec<&Proxied> = ports.proxied.iter().filter(is_bypassed).collect();
             if bypassed.is_empty() {
@@ -45,6 +58,12 @@ pub(super) fn check(workload: &Workload<'_>, ports: &Ports<'_>, report: &mut Rep
             let additions = list(bypassed.into_iter().map(Proxied::addition));
             report.reject(policy, format!("{} {problem}: add {additions}", restriction.rule));
         }
+    }
+
+    for (_, (policy, rule)) in first_of_kind.into_iter().filter(|(kind, _)| !kinds_with_peer_port.contains(kind)) {
+        let problem = "restricts access to the app, which clients also reach through the peer port";
+        let remedy = format!("add a rule that closes port {} to all but the replicas", ports.peer);
+        report.reject(policy, format!("{rule} {problem}: {remedy}"));
     }
 }
 

@@ -18,7 +18,7 @@ pub(super) const INSTALLER: &str = "redleader-install";
 
 /// The label of the pods with `--redis-secret`. A selector is immutable, so with this label in it, the API server
 /// rejects a change of the backend, during which each backend would have a leader.
-const BACKEND_LABEL: &str = "redleader.dev/backend";
+pub(super) const BACKEND_LABEL: &str = "redleader.dev/backend";
 /// Argo CD waits for each wave to be healthy, so the pods need the other added objects in theirs.
 const SYNC_WAVE: &str = "argocd.argoproj.io/sync-wave";
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use nix::sys::socket::setsockopt;
 use nix::sys::socket::sockopt::IpBindAddressNoPort;
+use socket2::SockRef;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 use tracing::debug;
@@ -24,6 +25,11 @@ use super::socket;
 const ALTERNATE_IPV4: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 77);
 /// The timeout of the check at the start. It covers one retransmission of the SYN.
 const CHECK_LIMIT: Duration = Duration::from_secs(2);
+
+/// The largest segment from the app. The kernel sizes the app's send buffer in segments, which on loopback have 64 KiB.
+/// A slow client would then tie up megabytes, and block the app's next write for longer than its write timeout. With
+/// the kernel's overhead, this size just fits into an allocation of 8 KiB.
+const SEGMENT_BYTES: u32 = 7000;
 
 /// The way to a port of the app.
 enum Path {
@@ -115,6 +121,10 @@ async fn open_unless_refused(
 async fn open(from: Option<IpAddr>, to: SocketAddr, window: Window, limit: Duration) -> io::Result<TcpStream> {
     let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket::configure(&socket)?;
+    // gVisor may lack this.
+    if let Err(err) = SockRef::from(&socket).set_tcp_mss(SEGMENT_BYTES) {
+        debug!(%err, "cannot limit a socket's segment size");
+    }
     if let Window::Fixed(bytes) = window {
         socket.set_recv_buffer_size(bytes)?;
     }

@@ -41,6 +41,12 @@ impl Quantum {
         self.read_bytes.update(|bytes| bytes + count);
     }
 
+    /// Starts a new quantum, because the next input answers this write. The small responses on a kept connection would
+    /// otherwise add up to a large transfer.
+    pub(super) fn note_write(&self) {
+        self.read_bytes.set(0);
+    }
+
     /// Waits for the next quantum, if the socket has used up this one.
     pub(super) fn poll_may_read(&self, cx: &mut Context<'_>) -> Poll<()> {
         if self.read_bytes.get() < LARGEST_READ_BYTES {
@@ -68,10 +74,25 @@ fn join_queue() -> oneshot::Receiver<()> {
 mod tests {
     use std::future::poll_fn;
     use std::rc::Rc;
+    use std::task::Waker;
 
     use tokio::task::LocalSet;
 
     use super::*;
+
+    #[tokio::test]
+    async fn small_responses_on_one_connection_never_wait() {
+        let exchanges = async {
+            let quantum = Quantum::default();
+            let mut cx = Context::from_waker(Waker::noop());
+            for _ in 0..100 {
+                quantum.note_write();
+                assert!(quantum.poll_may_read(&mut cx).is_ready());
+                quantum.note_read(8 * 1024);
+            }
+        };
+        LocalSet::new().run_until(exchanges).await;
+    }
 
     #[tokio::test]
     async fn transfers_that_are_always_ready_alternate() {

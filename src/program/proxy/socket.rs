@@ -12,6 +12,8 @@ use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use nix::sys::socket::setsockopt;
+use nix::{getsockopt_impl, libc, setsockopt_impl, sockopt_impl};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::{Errno, ioctl_fionread};
 use rustix::net::{RecvFlags, SendAncillaryBuffer, SendFlags, Shutdown, recv, send, sendmsg, shutdown, sockopt};
@@ -87,6 +89,17 @@ pub(super) fn configure(socket: impl AsFd) -> io::Result<()> {
 /// Sizes the receive buffer of a connected socket with a [`Window::Scaled`] for reads of this size.
 pub(super) fn size_scaled_window(socket: impl AsFd, read_bytes: usize) -> io::Result<()> {
     Ok(sockopt::set_socket_recv_buffer_size(socket, read_bytes.max(MIN_SCALED_BYTES))?)
+}
+
+sockopt_impl!(WindowClamp, Both, libc::IPPROTO_TCP, libc::TCP_WINDOW_CLAMP, usize);
+
+/// Lets a [`Window::Scaled`] grow for reads of this size.
+fn enlarge_scaled_window(socket: &impl AsFd, read_bytes: usize) -> io::Result<()> {
+    size_scaled_window(socket, read_bytes)?;
+
+    // Linux 6.1 keeps the window's clamp from the handshake, whatever the buffer's size.
+    let buffer_bytes = sockopt::socket_recv_buffer_size(socket)?;
+    Ok(setsockopt(socket, WindowClamp, &buffer_bytes)?)
 }
 
 impl Socket {
@@ -261,7 +274,7 @@ impl Socket {
 
         if self.read_limit.grow(count, pause)
             && self.read_limit.window == Window::Scaled
-            && let Err(err) = size_scaled_window(&self.stream, self.read_limit())
+            && let Err(err) = enlarge_scaled_window(&self.stream, self.read_limit())
         {
             debug!(%err, "cannot enlarge a socket's receive buffer");
         }
@@ -305,6 +318,7 @@ impl Socket {
             match self.stream.try_io(Interest::WRITABLE, || self.send(slices)) {
                 Ok(count) => {
                     self.last_sent.set(Some(clock::now()));
+                    self.quantum.note_write();
                     return Poll::Ready(Ok(count));
                 }
                 Err(err) if err.kind() == ErrorKind::WouldBlock => {}

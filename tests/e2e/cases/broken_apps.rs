@@ -120,7 +120,7 @@ fn other_modes_warn(cluster: &Cluster) {
         (package().join("tests/fixtures/own-chart"), "redleader.mode=readiness", true),
         (chart(), "app.image=a,appReady.detect=null", true),
         (chart(), "app.image=a,appReady.detect=false", false),
-        (chart(), "app.image=a,wrap.enabled=true,app.command={a},admissionPolicy.enabled=true", false),
+        (chart(), "app.image=a,wrap.enabled=true,app.command={a}", false),
         (chart(), "app.image=", false),
     ] {
         let manifest = render(cluster, &chart, &["r", "--set", value]).expect("the chart renders");

@@ -91,14 +91,17 @@ fn upgrade_and_roll_back(cluster: &Cluster, setup: &Setup, from: Released, old: 
     let witness = Witness::start(cluster, &name, setup.container);
     must_succeed("helm install", release.put("install", old, &[]));
     release.settle(3);
+    // The changelog asks for this value, which the last release does not know.
+    let step = ["--set=networkPolicy.appFrom=all"];
     must_succeed(
         "upgrade with the old values",
-        release.put("upgrade", &chart(), &["--reuse-values", "--dry-run=server"]),
+        release.put("upgrade", &chart(), &["--reuse-values", "--dry-run=server", step[0]]),
     );
-    for (to, chart, image) in [("to this version", chart(), IMAGE), ("back", old.to_owned(), old_image.as_str())] {
+    let directions = [("to this version", chart(), IMAGE, &step[..]), ("back", old.to_owned(), &old_image, &[])];
+    for (to, chart, image, flags) in directions {
         release.values.push(tag(image));
         let seen = record_calls(&release, || {
-            must_succeed("helm upgrade", release.put("upgrade", &chart, &[]));
+            must_succeed("helm upgrade", release.put("upgrade", &chart, flags));
             rolled_out(&release, image);
         });
         report_upgrade(&format!("{} of {} {to}", setup.name, from.version), &seen);

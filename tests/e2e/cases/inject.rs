@@ -53,7 +53,7 @@ pub const CASES: &[Case] = &[
     Case::new(
         "inject-changes",
         changes::kind_and_backend,
-        "the everyday commands work, and a change of --kind or --redis-secret never runs two instances",
+        "the everyday commands work, and a change of the kind or of the backend never runs two instances",
     )
     .soak_only(),
     Case::new(

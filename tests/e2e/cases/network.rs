@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::caller::get_within;
 use crate::case::{Case, Stage};
@@ -26,8 +26,9 @@ pub const CASES: &[Case] = &[
 ];
 
 /// Policies are enforced on only one Kubernetes node.
-const VALUES: [&str; 6] =
-    ["networkPolicy.enabled=true", "mode=label", "app.port=8080", "replicas=2", "ttl=4s", ON_ENFORCING_NODE];
+const VALUES: [&str; 6] = [OPEN_POLICY, "mode=label", "app.port=8080", "replicas=2", "ttl=4s", ON_ENFORCING_NODE];
+/// The values for policies that admit every client to the app.
+pub const OPEN_POLICY: &str = "networkPolicy.enabled=true,networkPolicy.appFrom=all";
 /// The values that put all pods on the Kubernetes node that enforces policies.
 pub const ON_ENFORCING_NODE: &str =
     r"nodeSelector.kubernetes\.io/hostname=node1,nodes.nodeSelector.kubernetes\.io/hostname=node1";
@@ -61,12 +62,13 @@ fn network_policies(cluster: &Cluster) {
     check_connectivity(&release, false);
     release.hand_over(&second);
     check_proxy(&mut release);
+    check_own_policy(&mut release);
     release.uninstall();
     cluster.kubectl(&["delete", "pod", "-n", &release.name, "stranger", "scraper", "--wait=false"]);
     cluster.part("stop", "policies");
     figure(
         "network policy",
-        "elections, an upgrade and its hook work; other pods reach only the app and its proxy port",
+        "elections, an upgrade and its hook work; other pods reach only the ports that are open to them",
     );
 }
 
@@ -112,6 +114,30 @@ fn check_proxy(release: &mut Release<'_>) {
     assert_connectivity(release, &table);
     let forwarded = get_within(&address(&standby, 9080), SLOW_TIMEOUT, "/");
     assert_eq!(forwarded, Some((200, leader)), "a standby forwards to the leader");
+}
+
+/// Admits only the scraper with a policy of the user's, to which the chart's policy must add no client.
+fn check_own_policy(release: &mut Release<'_>) {
+    let ports = [8080, 9080].map(|port| json!({"port": port}));
+    let rule = json!({"from": [{"podSelector": {"matchLabels": {"may": "scrape"}}}], "ports": ports});
+    let policy = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
+        "metadata": {"name": "only-one-client", "namespace": release.name},
+        "spec": {"podSelector": {"matchLabels": {"redleader.dev/proxy": "on"}}, "ingress": [rule]},
+    });
+    release.cluster.apply(&policy.to_string());
+    must_succeed("helm upgrade", release.upgrade(&["networkPolicy.appFrom=none"], &[]));
+
+    let leader = release.settle(2);
+    let replicas = release.pods();
+    let mut table = Vec::new();
+    for to in replicas.iter().flat_map(|replica| [8080, 9080].map(|port| address(replica, port))) {
+        table.extend([("stranger", to.clone(), false), ("scraper", to, true)]);
+    }
+    assert_connectivity(release, &table);
+
+    let standby = replicas.iter().find(|pod| name(pod) != leader).expect("a standby");
+    assert_eq!(get_within(&address(standby, 9080), SLOW_TIMEOUT, "/"), Some((200, leader)), "the standby forwards");
 }
 
 /// Waits until each pod reaches its address, or does not, as the table says.

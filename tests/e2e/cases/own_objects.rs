@@ -7,17 +7,23 @@ use std::process::Output;
 
 use serde_json::{Value, json};
 
-use crate::case::{Case, in_parallel};
+use crate::case::{Case, Stage, in_parallel};
 use crate::cluster::{Cluster, fails_with, must_succeed, package};
 use test_support::example_chart;
 
-pub const CASES: &[Case] = &[Case::new(
-    "own-objects",
-    own_objects,
-    "Helm rejects a Service that bypasses the proxy, and a NetworkPolicy that blocks it",
-)];
+pub const CASES: &[Case] = &[
+    Case::new(
+        "own-objects",
+        own_objects,
+        "Helm rejects a Service that bypasses the proxy, and a NetworkPolicy that blocks it",
+    ),
+    // Istio's API makes every other install with the proxy need a permission for it.
+    Case::new("own-istio-policies", istio_policies, "Helm rejects an Istio policy that clients would bypass")
+        .in_stage(Stage::Idle),
+];
 
 const DRY_RUN: &str = "--dry-run=server";
+const AS_CI: &str = "--kube-as-user=ci";
 
 /// A release without pods, whose app has the port 8080.
 struct Subject<'a> {
@@ -36,15 +42,7 @@ fn own_objects(cluster: &Cluster) {
     let main = package().join("charts/redleader");
     let example = example_chart();
     let subjects = [
-        Subject {
-            cluster,
-            namespace: "own-objects-main",
-            chart: &main,
-            values: "replicas=0,app.image=example/app:1,app.port=8080,redis.addresses={a},wait.enabled=false",
-            prefix: "",
-            port_name: "app",
-            takes_number: "proxy.port=8080,app.port=8081",
-        },
+        Subject::with_main_chart(cluster, "own-objects-main", &main),
         Subject {
             cluster,
             namespace: "own-objects-library",
@@ -65,7 +63,62 @@ fn own_objects(cluster: &Cluster) {
     });
 }
 
-impl Subject<'_> {
+/// No Istio runs here, so this case has only the names of its API.
+fn istio_policies(cluster: &Cluster) {
+    const KINDS: [(&str, &str); 2] =
+        [("AuthorizationPolicy", "authorizationpolicies"), ("PeerAuthentication", "peerauthentications")];
+    let definition = |plural: &str| format!("{plural}.security.istio.io");
+    for (kind, plural) in KINDS {
+        let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+        let spec = json!({
+            "group": "security.istio.io", "scope": "Namespaced", "names": {"kind": kind, "plural": plural},
+            "versions": [{"name": "v1beta1", "served": true, "storage": true, "schema": schema}],
+        });
+        let object = json!({
+            "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": {"name": definition(plural)}, "spec": spec,
+        });
+        cluster.apply(&object.to_string());
+        cluster.kubectl(&["wait", "--for=condition=Established", "crd", &definition(plural)]);
+    }
+
+    let main = package().join("charts/redleader");
+    let subject = Subject::with_main_chart(cluster, "own-istio-policies", &main);
+    cluster.namespace(subject.namespace);
+    let deny = |ports: &[&str]| {
+        let spec = json!({"action": "DENY", "rules": [{"to": [{"operation": {"ports": ports}}]}]});
+        subject.apply("security.istio.io/v1beta1", "AuthorizationPolicy", &spec);
+    };
+    deny(&["8080"]);
+    fails_with(&subject.helm(&[DRY_RUN]), &["AuthorizationPolicy mine", "add 9080 alongside 8080"]);
+    deny(&["8080", "9080", "9798"]);
+    must_succeed("an install with all three ports", subject.helm(&[DRY_RUN]));
+
+    let opt_out = "proxy.checkIstioPolicies=false";
+    subject.let_ci_list("secrets,services,pods,deployments,statefulsets,networkpolicies,resourcequotas,limitranges");
+    fails_with(&subject.helm(&[DRY_RUN, AS_CI]), &["forbidden", opt_out]);
+    let output = subject.helm(&[DRY_RUN, AS_CI, "--set", opt_out]);
+    assert!(!String::from_utf8_lossy(&output.stderr).contains("istio"), "{output:?}");
+
+    for (_, plural) in KINDS {
+        cluster.kubectl(&["delete", "crd", &definition(plural)]);
+    }
+    cluster.kubectl(&["delete", "namespace", subject.namespace, "--wait=false"]);
+}
+
+impl<'a> Subject<'a> {
+    fn with_main_chart(cluster: &'a Cluster, namespace: &'a str, chart: &'a Path) -> Self {
+        Self {
+            cluster,
+            namespace,
+            chart,
+            values: "replicas=0,app.image=example/app:1,app.port=8080,redis.addresses={a},wait.enabled=false",
+            prefix: "",
+            port_name: "app",
+            takes_number: "proxy.port=8080,app.port=8081",
+        }
+    }
+
     /// Installs or upgrades the release with the proxy.
     fn helm(&self, flags: &[&str]) -> Output {
         let prefix = self.prefix;
@@ -114,12 +167,15 @@ impl Subject<'_> {
         must_succeed("an upgrade with the release's policy", self.helm(&[DRY_RUN]));
     }
 
-    fn names_the_missing_permission(&self) {
-        let resources = "--resource=secrets,services,pods,deployments,statefulsets";
-        self.cluster.kubectl(&["create", "role", "-n", self.namespace, "ci", "--verb=get,list", resources]);
+    fn let_ci_list(&self, resources: &str) {
+        let resources = format!("--resource={resources}");
+        self.cluster.kubectl(&["create", "role", "-n", self.namespace, "ci", "--verb=get,list", &resources]);
         self.cluster.kubectl(&["create", "rolebinding", "-n", self.namespace, "ci", "--role=ci", "--user=ci"]);
+    }
 
-        let output = self.helm(&[DRY_RUN, "--kube-as-user=ci"]);
+    fn names_the_missing_permission(&self) {
+        self.let_ci_list("secrets,services,pods,deployments,statefulsets");
+        let output = self.helm(&[DRY_RUN, AS_CI]);
         fails_with(&output, &["proxy.enabled needs the permission to list Services and NetworkPolicies"]);
     }
 }

@@ -11,9 +11,9 @@ use crate::cluster::{Cluster, fails_with, must_succeed};
 use crate::pod::{ROLE, name};
 use crate::release::{LONG, chart};
 use crate::released::chart_of;
-use test_support::figures::setting;
+use test_support::figures::{figure, setting};
 use test_support::wait::wait_until;
-use test_support::{Released, example_chart};
+use test_support::{Released, TempDir, example_chart};
 
 pub const CASES: &[Case] = &[
     Case::new(
@@ -24,8 +24,9 @@ pub const CASES: &[Case] = &[
     Case::new(
         "policy-installers",
         installers,
-        "without permissions for the policy, Helm creates nothing and names the opt-out, with which it installs",
+        "without permissions for the policy, Helm creates nothing and names the safe ways before the opt-out",
     ),
+    Case::new("policy-moved", moved, "the policy still applies after Kustomize has changed the release's namespace"),
     Case::new("policy-upgrade", upgrade, "an upgrade from the last release and its rollback keep the policy"),
 ];
 
@@ -78,6 +79,10 @@ impl<'a> App<'a> {
     fn has_role(&self) -> bool {
         let path = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{}/roles/{}", self.namespace, self.name);
         self.cluster.get(&path).is_some()
+    }
+
+    fn has_deployment(&self) -> bool {
+        self.cluster.get(&format!("/apis/apps/v1/namespaces/{}/deployments/{}", self.namespace, self.name)).is_some()
     }
 
     fn as_account(&self) -> String {
@@ -241,17 +246,21 @@ fn installers(cluster: &Cluster) {
     let main = App::with_main_chart(cluster, NAMESPACE, "web");
     let library = App::with_library(cluster, NAMESPACE, "shop", example.path());
     in_parallel([main, library], |app| {
-        let opt_out = "or set admissionPolicy.enabled=false to let the pods patch any pod";
-        fails_with(&app.put("install", &[ADMIN]), &["forbidden", opt_out]);
+        let condition = format!("--set={}publish.condition=true", app.prefix);
+        assert_short_error(&app.put("install", &[ADMIN]), "to manage admission policies; or set mode=all");
+        assert_short_error(&app.put("install", &[ADMIN, &condition]), "and to patch pods/status; or set mode=all");
         fails_with(&app.helm("status", &[]), &["not found"]);
 
         // The reader passes the lookup, so the hook has to stop Helm.
-        let opt_out = "or-set-admissionpolicy.enabled-false-to-let-the-pods-patch-any-pod";
-        fails_with(&app.put("install", &[READER]), &["forbidden", opt_out]);
+        fails_with(&app.put("install", &[READER]), &["forbidden", "allow-this-or-use-mode-all"]);
         assert!(!app.has_role(), "a failed install left its Role");
         app.uninstall(&[]);
 
         let opt_out = format!("--set={}admissionPolicy.enabled=false", app.prefix);
+        fails_with(&app.put("install", &[ADMIN, &opt_out, &condition]), &["pods/status", "publish.condition-false"]);
+        assert!(!app.has_deployment(), "a failed install left its pods");
+        app.uninstall(&[]);
+
         must_succeed("the opt-out", app.put("install", &[ADMIN, &opt_out]));
         app.wait_unrestricted();
 
@@ -261,6 +270,34 @@ fn installers(cluster: &Cluster) {
     });
 
     kubectl(cluster, "delete clusterrolebinding,clusterrole policy-reader policy-writer");
+    kubectl(cluster, &format!("delete namespace {NAMESPACE} --wait=false"));
+}
+
+/// Asserts that Helm prints these words once, and names the unsafe value after them.
+#[track_caller]
+fn assert_short_error(output: &Output, words: &str) {
+    let err = String::from_utf8_lossy(&output.stderr);
+    let parts = Vec::from_iter(err.split(words));
+    let is_clear = matches!(parts[..], [_, rest] if rest.contains("unsafely, set admissionPolicy.enabled=false"));
+    assert!(!output.status.success() && is_clear, "{err}");
+    figure("an installer's error", &format!("{} characters", err.len()));
+}
+
+/// Applies the output of `helm template` in another namespace, as Kustomize's `namespace` does.
+fn moved(cluster: &Cluster) {
+    const NAMESPACE: &str = "policy-moved";
+    create_namespace(cluster, NAMESPACE);
+    let app = App::with_main_chart(cluster, NAMESPACE, "web");
+    let rendered = App::with_main_chart(cluster, "policy-origin", "web").put("template", &["--no-hooks"]);
+
+    let directory = TempDir::new();
+    directory.write("chart.yaml", &must_succeed("helm template", rendered));
+    directory.write("kustomization.yaml", &format!("{{namespace: {NAMESPACE}, resources: [chart.yaml]}}"));
+    kubectl(cluster, &format!("apply -k {}", directory.path().display()));
+    app.wait_restricted();
+    assert_only_own_role_changes(&app);
+
+    kubectl(cluster, &format!("delete -k {}", directory.path().display()));
     kubectl(cluster, &format!("delete namespace {NAMESPACE} --wait=false"));
 }
 

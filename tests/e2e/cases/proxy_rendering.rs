@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::network::OPEN_POLICY;
 use super::rendering::served;
 use crate::case::Case;
 use crate::cluster::{Cluster, must_succeed, package};
@@ -55,7 +56,8 @@ fn objects(cluster: &Cluster) {
     const MORE: &str = "app.ports[0].name=db,app.ports[0].port=9081,app.ports[0].proxy=tcp,\
                         app.ports[1].name=ws,app.ports[1].port=81,\
                         app.ports[1].appProtocol=kubernetes.io/ws,app.readinessProbe.httpGet.port=app,\
-                        app.livenessProbe.tcpSocket.port=db,networkPolicy.enabled=true,proxy.maxConnections=500";
+                        app.livenessProbe.tcpSocket.port=db,networkPolicy.enabled=true,networkPolicy.appFrom=all,\
+                        proxy.maxConnections=500";
     cluster.namespace(NAMESPACE);
     let on = accepted(cluster, NAMESPACE, "charts/redleader", &[PROXY, MORE]);
     let pod = pod_of(&on);
@@ -147,10 +149,10 @@ const GRACE_PERIODS: &[(&str, u64)] = &[
     // The longer stop timeout, that of the successor, two hook timeouts and the app's start.
     (WRAP, 46 + 25 + 35 + 3 + 60),
     // The user's own period may be shorter than the default.
-    ("wrap.enabled=true,app.command={/app},admissionPolicy.enabled=true,terminationGracePeriodSeconds=46", 46),
+    ("wrap.enabled=true,app.command={/app},terminationGracePeriodSeconds=46", 46),
 ];
 
-const WRAP: &str = "wrap.enabled=true,app.command={/app},admissionPolicy.enabled=true";
+const WRAP: &str = "wrap.enabled=true,app.command={/app}";
 
 fn settings(cluster: &Cluster) {
     const NAMESPACE: &str = "chart-proxy-settings";
@@ -209,7 +211,7 @@ fn turning_off(cluster: &Cluster) {
         helm.arg(chart()).output().expect("helm runs")
     };
     for (enabled, is_open) in [(true, true), (false, true), (false, false)] {
-        let output = upgrade(&format!("networkPolicy.enabled=true,proxy.enabled={enabled}"));
+        let output = upgrade(&format!("{OPEN_POLICY},proxy.enabled={enabled}"));
         let notes = must_succeed("helm upgrade", output);
         assert_eq!(notes.contains("must close its connections"), !enabled, "{notes}");
         let path = format!("/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/networkpolicies/r-redleader");

@@ -52,7 +52,7 @@ const VERBOSE: [&str; 8] = [
 ];
 
 /// Values for the wrapper, which runs the app as redleader's child.
-const WRAPPED: [&str; 3] = ["wrap.enabled=true", "app.command={/web}", "admissionPolicy.enabled=true"];
+const WRAPPED: [&str; 2] = ["wrap.enabled=true", "app.command={/web}"];
 
 fn secrets(cluster: &Cluster) {
     let bench = Bench::new(cluster, "no-leaks", &[]);

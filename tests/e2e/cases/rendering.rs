@@ -39,7 +39,8 @@ const APP: &str = "app.image=example/app:1,app.port=8080,proxy.enabled=false";
 const WRAP: &str = "wrap.enabled=true,app.image=example/app:1,app.command={/bin/worker}";
 
 /// Values that enable every feature that needs no CRD.
-const EVERYTHING: &str = "networkPolicy.enabled=true,publish.label=true,publish.condition=true,publish.lease=a-lease,\
+const EVERYTHING: &str = "networkPolicy.enabled=true,networkPolicy.appFrom=all,\
+    publish.label=true,publish.condition=true,publish.lease=a-lease,\
                           publish.events=true,publish.deletionCost=true,nodes.persistence.enabled=true";
 
 /// Applies a manifest as a server-side dry run. A pod is only accepted if its service account exists.

@@ -44,6 +44,7 @@ const MANY_FEATURES: Entries = &[
     ("nodes.persistence.enabled", "true"),
     ("admissionPolicy.enabled", "true"),
     ("networkPolicy.enabled", "true"),
+    ("networkPolicy.appFrom", "all"),
     ("monitoring.podMonitor.enabled", "true"),
 ];
 

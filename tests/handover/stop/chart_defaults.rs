@@ -19,7 +19,7 @@ fn start(nodes: &Servers, command: &[String]) -> Replica {
     let mut helm = Command::new(installed("kube/bin/helm"));
     helm.args(["template", "r", "--kube-version=1.37.0", "--show-only=templates/deployment.yaml"]);
     helm.arg(repository().join("charts/redleader"));
-    helm.arg("--set=wrap.enabled=true,app.image=a,app.command={a},admissionPolicy.enabled=true");
+    helm.arg("--set=wrap.enabled=true,app.image=a,app.command={a}");
     let output = run("helm", helm, SOON * 3);
     assert_eq!(output.code, 0, "{output:?}");
 

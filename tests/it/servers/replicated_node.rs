@@ -10,7 +10,8 @@ use super::histories::{follow, promote, server};
 use crate::tools::doctor::{Found, name};
 use test_support::locker::wait;
 use test_support::{
-    Checker, Flavour, LONG, Proxy, Replica, ReplicaOptions, Server, Servers, TempDir, redleader, stays_true, wait_until,
+    Checker, Data, Flavour, LONG, Proxy, Replica, ReplicaOptions, Server, Servers, TempDir, redleader, stays_true,
+    wait_until,
 };
 
 const ALLOW: &str = "--allow-replicated-node";
@@ -75,6 +76,24 @@ fn a_failover_does_not_end_the_rejection() {
     wait_until("it reaches the promoted server", LONG, || connections() > 0);
     stays_true("it does not campaign", UNTIL_ELECTED, || !replica.leads());
     primary.cont();
+}
+
+#[test]
+#[ignore = "needs redis"]
+fn a_primary_that_restarts_from_its_snapshot_is_not_called_a_failover() {
+    let (mut primary, redis_replica) = replicated_pair();
+    let mut replica = candidate("a", &[primary.url()]).start();
+    wait_for_rejection(&replica);
+
+    primary.cli(&["SAVE"]);
+    primary.kill();
+    promote(&redis_replica);
+    primary.start_again(Data::Kept);
+    let remedy = "it has failed over or restarted: restart this process";
+    replica.wait_for_log("the remedy is logged", LONG, |line| line.json.to_string().contains(remedy));
+
+    replica = candidate("b", &[primary.url()]).start();
+    replica.wait_elected(1, LONG);
 }
 
 #[test]

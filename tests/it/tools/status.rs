@@ -6,7 +6,8 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use test_support::{
-    BRIEF, Data, Output, Process, Proxy, ReplicaOptions, Servers, binary, eventually, redleader, run, wait_until,
+    BRIEF, Data, Flavour, Output, Process, Proxy, ReplicaOptions, Server, ServerOptions, Servers, TempDir, binary,
+    eventually, redleader, run, wait_until,
 };
 
 const LOCK: &str = "job";
@@ -32,6 +33,48 @@ fn status<S: AsRef<str>>(nodes: &[S], args: &[&str]) -> Output {
 fn json<S: AsRef<str>>(nodes: &[S], args: &[&str]) -> Json {
     let output = status(nodes, &[args, &["--output", "json"]].concat());
     serde_json::from_str(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", output.stdout))
+}
+
+#[test]
+#[ignore = "needs redis"]
+fn status_points_to_blanks_in_a_rejected_password() {
+    let server = Server::start(Flavour::Redis70, ServerOptions::new().password("S3cr3t"));
+    let directory = TempDir::new();
+    let page_with = |password: &str| {
+        let file = directory.write("password", password);
+        let flags = ["--control", "off", "--redis-password-file", file.to_str().unwrap()];
+        let page = status(&[format!("redis://{}", server.address())], &flags).stdout;
+        assert!(!page.contains("S3cr3t"), "{page}");
+        page.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+
+    let page = page_with("S3cr3t\n\n");
+    assert!(page.contains("auth: ") && page.contains("(the password has more than one line"), "{page}");
+    let page = page_with("wrong\n");
+    assert!(page.contains("auth: ") && !page.contains("is that right?"), "{page}");
+}
+
+#[test]
+fn each_namespace_gives_an_app_its_own_lock_unless_the_lock_is_named() {
+    let status_with = |variables: &[(&str, &str)]| {
+        let mut command = Command::new(binary());
+        command.args(["status", "--redis", "redis://127.0.0.1:1", "--control", "off"]);
+        command.env("REDLEADER_APP_NAME", "my-app").env_remove("POD_NAMESPACE").envs(variables.iter().copied());
+        run("status", command, BRIEF)
+    };
+
+    for (variables, lock) in [
+        (&[("POD_NAMESPACE", "shop")][..], "redleader:shop/my-app"),
+        (&[("POD_NAMESPACE", "staging")], "redleader:staging/my-app"),
+        (&[("POD_NAMESPACE", "staging"), ("REDLEADER_LOCK", "redleader:shop/my-app")], "redleader:shop/my-app"),
+    ] {
+        let page = status_with(variables).stdout;
+        assert!(page.starts_with(&format!("lock    {lock}\n")), "{page}");
+    }
+
+    let without_namespace = status_with(&[]);
+    assert_eq!(without_namespace.code, 64);
+    assert!(without_namespace.stderr.contains("--app-name: needs POD_NAMESPACE"), "{}", without_namespace.stderr);
 }
 
 #[test]

@@ -7,7 +7,10 @@ chart that writes its own Role gets no policy.
 
   {{- $version := .Capabilities.KubeVersion.Version -}}
   {{- if semverCompare "<1.30.0-0" $version -}}
-    {{- fail (printf "the admission policy needs Kubernetes 1.30, and this is %s: set %s" $version $optOut) -}}
+    {{- $message := print
+      "the admission policy needs Kubernetes 1.30, and this is %s: "
+      "set mode=all if every replica may serve, or else %s" -}}
+    {{- fail (printf $message $version $optOut) -}}
   {{- end -}}
 
   {{- $sharedBy := include "redleader.internal.accountSharedBy" . -}}
@@ -24,8 +27,6 @@ chart that writes its own Role gets no policy.
   {{- $ownContainers := list .Values.app.volumeMounts .Values.initContainers .Values.extraContainers -}}
   {{- if .Values.app.serviceAccountToken -}}
     app.serviceAccountToken
-  {{- else if .Values.wrap.enabled -}}
-    wrap.enabled
   {{- else if contains `"name":"redleader-token"` (toJson $ownContainers) -}}
     a mount of the volume redleader-token
   {{- else if not .Values.serviceAccount.create -}}

@@ -1,6 +1,6 @@
 {{/*
-Checks the namespace's Services and NetworkPolicies against the proxy. Without cluster access, as in `helm template` and
-Argo CD, there are none.
+Checks the namespace's Services and policies against the proxy. Without cluster access, as in `helm template` and Argo
+CD, there are none.
 */}}
 
 {{/* Rejects the objects outside the release that would bypass or block the proxy. */}}
@@ -17,6 +17,10 @@ Argo CD, there are none.
   {{- range $labels := include "redleader.internal.podLabelSets" . | fromJsonArray -}}
     {{- include "redleader.internal.checkNetworkPolicies"
       (dict "context" $ "policies" $found.policies "labels" $labels) -}}
+  {{- end -}}
+
+  {{- if and .Values.proxy.checkIstioPolicies (.Capabilities.APIVersions.Has "security.istio.io/v1beta1") -}}
+    {{- include "redleader.internal.checkIstioPolicies" . -}}
   {{- end -}}
 {{- end -}}
 

@@ -66,59 +66,68 @@ patching pods.
 */}}
 {{- define "redleader.access" -}}
   {{- include "redleader.values" . -}}
-  {{- /* The library cannot see what else uses the account. The mark exempts an account that may update all pods. */ -}}
-  {{- include "redleader.internal.access" (dict "context" . "marksAccount" .Values.rbac.create) -}}
-{{- end -}}
+  {{- $account := include "redleader.serviceAccountName" . -}}
+  {{- $rules := include "redleader.internal.rules" . -}}
 
-{{/*
-Returns the objects of `redleader.access`: (dict "context" CONTEXT "marksAccount" BOOLEAN). The policy recognises the
-service account by a mark in its Role, or else by its name.
-*/}}
-{{- define "redleader.internal.access" -}}
-  {{- $context := .context -}}
-  {{- include "redleader.values" $context -}}
-  {{- $account := include "redleader.serviceAccountName" $context -}}
-  {{- $rules := include "redleader.internal.rules" $context -}}
-
-  {{- if include "redleader.internal.restrictsPatches" $context }}
-    {{- include "redleader.internal.checkAdmissionPolicy" $context }}
-    {{- $user := printf "system:serviceaccount:%s:%s" $context.Release.Namespace $account }}
-    {{- $accounts := printf "request.userInfo.username == %s" (toJson $user) }}
-    {{- if .marksAccount }}
-      {{- $policy := include "redleader.internal.policyName" $context }}
-      {{- $accounts = include "redleader.internal.markedAccounts" $policy }}
-      {{- $rules = print $rules (include "redleader.internal.mark" $policy) }}
-    {{- end }}
-    {{- include "redleader.internal.releasePolicy" (dict "context" $context "accounts" $accounts) }}
+  {{- if include "redleader.internal.restrictsPatches" . }}
+    {{- include "redleader.internal.checkAdmissionPolicy" . }}
+    {{- template "redleader.internal.lookUpPolicy" . }}
+    {{- $rules = print $rules (include "redleader.internal.mark" (include "redleader.internal.policyName" .)) }}
+    {{- include "redleader.internal.releasePolicy" . }}
 ---
   {{- end }}
 
-  {{- if $context.Values.serviceAccount.create }}
+  {{- if .Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "redleader.metadata" (dict
-    "context" $context
+    "context" .
     "name" $account
-    "labels" $context.Values.serviceAccount.labels
-    "annotations" $context.Values.serviceAccount.annotations) | nindent 2 }}
+    "labels" .Values.serviceAccount.labels
+    "annotations" .Values.serviceAccount.annotations) | nindent 2 }}
 # Only the container that calls the API server mounts a token.
 automountServiceAccountToken: false
 ---
   {{- end }}
 
-  {{- with include "redleader.internal.lease" $context -}}
+  {{- with include "redleader.internal.lease" . -}}
     {{- $rules = print $rules (include "redleader.internal.leaseRules" (list . "get" "watch" "update")) -}}
   {{- end -}}
-  {{- with $context.Values.rbac.rules -}}
+  {{- with .Values.rbac.rules -}}
     {{- $rules = printf "%s\n%s" $rules (toYaml .) -}}
   {{- end -}}
 
-  {{- if and $context.Values.rbac.create (trim $rules) }}
-    {{- $name := include "redleader.fullname" $context -}}
-    {{- $metadata := include "redleader.metadata" (dict "context" $context "name" $name) -}}
+  {{- if and .Values.rbac.create (trim $rules) }}
+    {{- $name := include "redleader.fullname" . -}}
+    {{- $metadata := include "redleader.metadata" (dict "context" . "name" $name) -}}
     {{- include "redleader.internal.role"
-      (dict "context" $context "name" $name "metadata" $metadata "account" $account "rules" $rules) }}
+      (dict "context" . "name" $name "metadata" $metadata "account" $account "rules" $rules) }}
+    {{- include "redleader.internal.trialRole" (dict "context" . "rules" $rules) }}
+  {{- end }}
+{{- end -}}
+
+{{/*
+Returns a hook with an unbound copy of the Role, if a namespace's role `admin` may not grant its rules. Helm would
+otherwise start the pods without their Role. The API server's error lists the permissions that the installer lacks.
+(dict "context" CONTEXT "rules" YAML)
+*/}}
+{{- define "redleader.internal.trialRole" -}}
+  {{- $remedy := "" -}}
+  {{- if include "redleader.internal.publishesCondition" .context -}}
+    {{- $remedy = "get-these-permissions-or-set-publish.condition-false-outside-mode-gate." -}}
+  {{- else if .context.Values.rbac.rules -}}
+    {{- $remedy = "get-these-permissions-or-change-rbac.rules." -}}
+  {{- end -}}
+
+  {{- if $remedy }}
+    {{- $name := print $remedy (include "redleader.fullname" .context) }}
+    {{- $hook := include "redleader.internal.trialHook" .context | fromYaml }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- include "redleader.metadata" (dict "context" .context "name" $name "annotations" $hook) | nindent 2 }}
+rules: {{- .rules | trim | nindent 2 }}
   {{- end }}
 {{- end -}}
 

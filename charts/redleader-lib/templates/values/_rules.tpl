@@ -47,7 +47,7 @@ defaults:
   app: {image: ""}
   wrap: {enabled: false, exitOnFailure: false}
   appReady: {detect: true}
-  proxy: {protocol: http}
+  proxy: {protocol: http, checkIstioPolicies: true}
   replicasService: {type: ClusterIP}
   ingress: {enabled: false}
   httpRoute: {enabled: false}
@@ -123,7 +123,7 @@ rules:
   values: [openshift, rolloutHandover, wrap.enabled, wrap.exitOnFailure, proxy.enabled, appReady.detect,
     app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, lease.enabled, pdb.enabled,
     publish.label, publish.condition, publish.events, publish.deletionCost, rbac.create, serviceAccount.create,
-    allReplicasStopped, ingress.enabled, httpRoute.enabled, admissionPolicy.enabled]
+    allReplicasStopped, ingress.enabled, httpRoute.enabled, admissionPolicy.enabled, proxy.checkIstioPolicies]
   variables: [ALLOW_UNSEEN_FAILOVER, EXIT_ON_FAILURE, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
 - {form: switch, values: [redis.allowReplicatedNode], variables: [ALLOW_REPLICATED_NODE]}
 - form: notSwitch

@@ -70,7 +70,7 @@ impl Credentials {
     }
 
     /// Describes a likely mistake in the credentials, if there is one.
-    fn hint(&self) -> Option<String> {
+    pub(super) fn hint(&self) -> Option<String> {
         let password = self.password.as_ref().and_then(|password| secret::likely_mistake(password.expose()));
         let decoded =
             (self.source == Source::DecodedUrl).then_some("was percent-decoded, since a URL needs %25 for a `%`");

@@ -7,6 +7,7 @@ use redis::Value;
 use tokio::time::timeout;
 
 use crate::backend::redis::error::{self, Failure};
+use crate::backend::redis::node::credentials::Credentials;
 use crate::backend::redis::node::dial::{Budget, Reached, dial};
 use crate::backend::redis::node::handshake::batch::{Batch, accepted, call, text, unanswered};
 pub(crate) use crate::backend::redis::node::handshake::{Info, Profile};
@@ -199,6 +200,14 @@ pub(crate) async fn rejection(settings: &NodeSettings, scripts: &Scripts) -> Opt
         Budget::new(settings.connect_timeout).wait(Kind::Timeout, "EVAL", batch.send(&mut wire)).await.ok()?;
     let Permissions { denied, rejections, .. } = read_permissions(replies.first()?);
     if denied.is_empty() { rejections.first().map(|rejection| rejection.kind) } else { Some(Kind::Noperm) }
+}
+
+/// Describes a likely mistake in the credentials for a node, or the reason why they cannot be read.
+pub(crate) async fn credentials_hint(settings: &NodeSettings) -> Option<String> {
+    match Credentials::read(settings).await {
+        Ok(credentials) => credentials.hint(),
+        Err(failure) => Some(failure.text),
+    }
 }
 
 /// Returns true if a reachable node reports that it has Redis replicas.

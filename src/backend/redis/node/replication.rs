@@ -38,7 +38,8 @@ impl ReplicationCheck {
 
         // During a failover, both primaries can be without Redis replicas, so only the old one may pass.
         if server.was_promoted && matches!(*self, Self::Failed(run) if run != server.run) {
-            let text = "it has failed over: restart this process after the old primary is gone";
+            // A primary that restarts from its RDB file looks promoted too.
+            let text = "it has failed over or restarted: restart this process once no former primary runs";
             return Some(Failure::new(Kind::Replicated, text));
         }
 

@@ -24,6 +24,7 @@ pub fn check(cluster: &Cluster) {
     each_kind_counts(&release);
     accounts(&release);
     name_prefix(&release);
+    lock_names(&release);
     several_apps(&release);
     for mode in ["all", "label"] {
         rollouts(&release, mode);
@@ -159,6 +160,26 @@ fn name_prefix(release: &Release<'_>) {
     let policy = name(find(&all, "ValidatingAdmissionPolicy"));
     assert_eq!(find(&all, "ValidatingAdmissionPolicyBinding")["spec"]["policyName"], policy);
     assert_eq!(find(&all, "RoleBinding")["subjects"][0]["name"], "test-my-app");
+}
+
+/// Checks that the printed lock names no namespace, and that an explicit one still names the objects.
+fn lock_names(release: &Release<'_>) {
+    let settings = |example: &str| {
+        let all = rendered(release, &manifests("my-app", 1), example);
+        all.into_iter().find(|object| object["data"]["REDLEADER_REDIS"].is_string()).expect("the app's ConfigMap")
+    };
+    let printed = settings(&documented("all"));
+    assert!(!printed["data"].to_string().contains(&release.name), "{printed}");
+    assert!(name(&printed).starts_with("my-app-redleader-"), "{printed}");
+
+    let app_name = "- REDLEADER_APP_NAME=my-app";
+    let lock = "- REDLEADER_LOCK=redleader:production/orders";
+    for literals in [lock.to_owned(), format!("{app_name}\n      {lock}")] {
+        let explicit = settings(&replaced(documented("all"), &[(app_name, &literals)]));
+        assert_eq!(explicit["data"]["REDLEADER_LOCK"], "redleader:production/orders");
+        assert!(name(&explicit).starts_with("orders-redleader-"), "{explicit}");
+        assert!(explicit["metadata"]["annotations"].is_null(), "{explicit}");
+    }
 }
 
 /// Checks that one kustomization can list several apps, each with a policy of its own.

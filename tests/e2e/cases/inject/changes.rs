@@ -1,9 +1,12 @@
 //! The everyday commands, and changes of the kind and of the backend.
 
+use serde_json::Value;
+
 use super::shell::{Shell, commands};
 use super::slow_stop::{Kind, SlowApp};
 use crate::cluster::{Cluster, NODE, fails_with};
-use crate::release::Release;
+use crate::release::{LONG, Release};
+use test_support::wait::wait_until;
 
 const REJECTION: [&str; 2] = ["spec.selector", "field is immutable"];
 
@@ -25,6 +28,8 @@ pub fn kind_and_backend(cluster: &Cluster) {
 
     let leader = app.wait_leader("first");
     fails_with(&shell.try_run(&on_redis), &REJECTION);
+    assert_eq!(app.wait_leader("first"), leader);
+    switch_with_env_alone(&shell, &on_a_lease);
     assert_eq!(app.wait_leader("first"), leader);
     shell.run(&stop_and_delete);
     app.assert_stopped(&leader);
@@ -48,6 +53,18 @@ pub fn kind_and_backend(cluster: &Cluster) {
     assert!(is_of_stateful_set(&app.wait_leader("first")));
     shell.run("helm uninstall locks");
     app.discard();
+}
+
+/// Checks that the scheduler rejects the pods on Redis nodes, and that the earlier command removes them again.
+fn switch_with_env_alone(shell: &Shell<'_>, on_a_lease: &str) {
+    shell.run(&on_a_lease.replace(" -- ", " --env=REDLEADER_REDIS=redis://a,redis://b,redis://c -- "));
+    wait_until("the new pods are unschedulable", LONG, || {
+        let is_repelled = |pod: &&Value| pod["status"]["conditions"].to_string().contains("anti-affinity");
+        shell.workload().all_pods().iter().filter(is_repelled).count() == 2
+    });
+
+    shell.run(on_a_lease);
+    wait_until("they are gone", LONG, || shell.workload().all_pods().len() == 2);
 }
 
 fn use_everyday_commands(shell: &Shell<'_>, app: &SlowApp<'_>) {

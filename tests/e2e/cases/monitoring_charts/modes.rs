@@ -21,7 +21,7 @@ const RELEASES: [(&str, &str); 8] = [
     ("lease", "lease.enabled=true"),
     ("proxy", "proxy.enabled=true"),
     ("readiness", "mode=readiness"),
-    ("wrap", "wrap.enabled=true,app.command={app},admissionPolicy.enabled=true"),
+    ("wrap", "wrap.enabled=true,app.command={app}"),
 ];
 
 pub fn each_is_scraped_once(cluster: &Cluster) {

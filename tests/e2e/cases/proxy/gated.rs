@@ -6,7 +6,7 @@ use super::followers::{self, Followers, follow_the_leaders};
 use super::handovers::{DELETE, Event, PROXY, PROXY_BEHIND_ROUTE, ROLLOUT, upgrade};
 use crate::case::in_parallel;
 use crate::cases::gated::app::App;
-use crate::cases::network::{ON_ENFORCING_NODE, assert_connectivity, start_pods};
+use crate::cases::network::{ON_ENFORCING_NODE, OPEN_POLICY, assert_connectivity, start_pods};
 use crate::cases::tutorial::readme::create_service;
 use crate::cases::unreachable::shared::{GATED, LEASE};
 use crate::clients::Clients;
@@ -117,7 +117,7 @@ pub fn behind_an_ingress(cluster: &Cluster) {
 }
 
 pub fn under_a_network_policy(cluster: &Cluster) {
-    let app = install(cluster, "proxy-gated-policy", &[GATED, PROXY, "networkPolicy.enabled=true", ON_ENFORCING_NODE]);
+    let app = install(cluster, "proxy-gated-policy", &[GATED, PROXY, OPEN_POLICY, ON_ENFORCING_NODE]);
     start_pods(&app.release, [("stranger", "may: nothing")]);
     cluster.part("start", "policies");
 
