@@ -58,12 +58,9 @@ impl<'a> Release<'a> {
         ]
         .into();
 
-        // Kubernetes 1.29 has no admission policies. The chart asks about the policy if the app shares the token, as a
-        // wrapped one does.
+        // Kubernetes 1.29 has no admission policies.
         if is_oldest_kubernetes() {
             all.push("admissionPolicy.enabled=false".into());
-        } else if values.iter().any(|value| value.contains("wrap.enabled=true")) {
-            all.push("admissionPolicy.enabled=true".into());
         }
 
         all.extend(values.iter().map(|value| (*value).to_owned()));

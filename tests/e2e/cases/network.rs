@@ -123,7 +123,7 @@ fn check_own_policy(release: &mut Release<'_>) {
     let policy = json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
         "metadata": {"name": "only-one-client", "namespace": release.name},
-        "spec": {"podSelector": {"matchLabels": {"redleader.dev/proxy": "on"}}, "ingress": [rule]},
+        "spec": {"podSelector": {"matchLabels": {"redleader.dev/proxy": "true"}}, "ingress": [rule]},
     });
     release.cluster.apply(&policy.to_string());
     must_succeed("helm upgrade", release.upgrade(&["networkPolicy.appFrom=none"], &[]));

@@ -98,7 +98,7 @@ fn istio_policies(cluster: &Cluster) {
     subject.let_ci_list("secrets,services,pods,deployments,statefulsets,networkpolicies,resourcequotas,limitranges");
     fails_with(&subject.helm(&[DRY_RUN, AS_CI]), &["forbidden", opt_out]);
     let output = subject.helm(&[DRY_RUN, AS_CI, "--set", opt_out]);
-    assert!(!String::from_utf8_lossy(&output.stderr).contains("istio"), "{output:?}");
+    assert!(!String::from_utf8_lossy(&output.stderr).contains("security.istio.io"), "{output:?}");
 
     for (_, plural) in KINDS {
         cluster.kubectl(&["delete", "crd", &definition(plural)]);
