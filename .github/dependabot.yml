@@ -18,6 +18,7 @@ updates:
       - /benches/client-go
       - /tests/programs/etcd-client
       - /tests/programs/fence-drivers
+      - /tests/programs/go-client
       - /tests/programs/go-redsync
       - /tests/programs/proxy-app
     schedule: {interval: monthly}

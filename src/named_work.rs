@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use thiserror::Error;
+use tokio::sync::Notify;
 
 use crate::clock::Moment;
 use redleader_core::leadership::Leadership;
@@ -17,7 +18,10 @@ const RUNS_FOR: Duration = Duration::from_secs(5);
 /// The names that the app has reported. A standby keeps them too, so that it notices an app that is already frozen at
 /// its election. All clones share the names.
 #[derive(Clone, Debug, Default)]
-pub struct NamedWork(Arc<Mutex<BTreeMap<String, Entry>>>);
+pub struct NamedWork {
+    entries: Arc<Mutex<BTreeMap<String, Entry>>>,
+    reported: Arc<Notify>,
+}
 
 #[derive(Debug)]
 struct Entry {
@@ -48,6 +52,13 @@ pub struct WorkStatus {
     pub(crate) stalls_after: Duration,
 }
 
+impl WorkStatus {
+    /// Returns true if this replica leads, and the silence exceeds its limit.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.silence.is_some_and(|silence| silence > self.stalls_after)
+    }
+}
+
 /// The error for a name beyond the limit.
 #[derive(Debug, PartialEq, Eq, Error)]
 #[error("the sidecar monitors at most {MAX_NAMES} names: use constant names, and restart it to clear the old ones")]
@@ -68,7 +79,13 @@ impl NamedWork {
         let known = known.unwrap_or(now);
         let silent_since = report.progress.map_or(known, |age| now - age.min(now.since(known)));
         entries.insert(report.name.clone(), Entry { stalls_after: report.stalls_after, silent_since, asked_at: now });
+        self.reported.notify_one();
         Ok(())
+    }
+
+    /// Waits until the app has named work. Only one task may call this, and only once.
+    pub(crate) async fn first_name(&self) {
+        self.reported.notified().await;
     }
 
     /// Forgets work that the app has stopped on purpose.
@@ -90,7 +107,7 @@ impl NamedWork {
     }
 
     fn entries(&self) -> MutexGuard<'_, BTreeMap<String, Entry>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

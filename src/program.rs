@@ -12,6 +12,7 @@ pub(crate) mod leadership_file;
 pub(crate) mod output;
 pub(crate) mod planned_handover;
 pub(crate) mod proxy;
+mod stalled_work;
 pub(crate) mod supervisor;
 #[cfg(test)]
 mod tests;

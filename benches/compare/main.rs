@@ -24,12 +24,12 @@ mod proxies;
 mod proxy;
 mod proxy_bodies;
 mod proxy_tcp;
-mod python_tasks;
 mod readyz;
 mod release;
 mod rounds;
 mod scripts;
 mod side;
+mod tasks;
 mod window;
 mod wrk;
 
@@ -55,7 +55,7 @@ const PRINTED: [Part; 7] = [
     ("release", release::measure),
     ("release-detection", detection::measure),
     ("release-scripts", scripts::measure),
-    ("work", python_tasks::measure),
+    ("work", tasks::measure),
 ];
 
 fn main() {

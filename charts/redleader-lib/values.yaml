@@ -70,13 +70,14 @@ handoverDelay: ""
 stopTimeout: ""
 finishTimeout: ""
 terminationGracePeriodSeconds: null
-publish: {label: false, condition: false, lease: "", events: false, deletionCost: null}
+publish: {label: null, condition: null, lease: "", events: false, deletionCost: null}
 rbac: {create: true, rules: []}
 admissionPolicy: {enabled: null}
 serviceAccount: {create: true, name: "", annotations: {}}
 pdb: {enabled: null}
 allReplicasStopped: false
-rolloutHandover: false
+gated: false
+rolloutHandover: null
 strategy: null
 listen: :9797
 logLevel: info

@@ -75,6 +75,9 @@ autoscaled: false
 # readiness gate) or `all` (every replica serves, and only background work follows the leader). docs/guides/modes.md
 # compares them. Defaults to `label`; an existing release keeps its mode.
 mode: ""
+# Make only the leader's pod Ready. This sets mode `readiness`, `publish.label`, `publish.condition` and
+# `rolloutHandover`. With the proxy, a former leader stays Ready until its successor is, unless a Service bypasses it.
+gated: false
 
 ## Proxy
 
@@ -374,8 +377,8 @@ priorityClassName: ""
 
 # In modes `readiness` and `gate`, keep the old leader during a rollout until a new pod's app is ready, and then hand
 # over. Recommended in those modes, and ignored in `label` and `all`. docs/guides/modes.md has its requirements and
-# limits.
-rolloutHandover: false
+# limits. Defaults to the value of `gated`.
+rolloutHandover: null
 # The Deployment's update strategy. If all pods are Ready, the Kubernetes default applies. If only the leader is, the
 # default replaces all pods at once, because other strategies deadlock without `rolloutHandover`.
 strategy: null
@@ -432,11 +435,12 @@ maxFailedExtends: 0
 
 publish:
   # Publish the label `redleader.dev/role` on each pod; mode `label` turns it on. In mode `readiness`, it also makes a
-  # leader hand over if its pod is not in the Service.
-  label: false
+  # leader hand over if its pod is not in the Service. Defaults to the value of `gated`.
+  label: null
   # Publish the pod condition `redleader.dev/leader`; mode `gate` turns it on. In both gated modes, it also takes a
   # former leader out of the Service if its kubelet stalls. A namespace `admin` cannot grant its RBAC permission.
-  condition: false
+  # Defaults to the value of `gated`.
+  condition: null
   # Mirror the lock to a Lease with this name, for `kubectl get lease`. If empty, no Lease is published.
   lease: ""
   # Publish Events on the pods when leadership begins or ends.

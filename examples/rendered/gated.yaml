@@ -1,5 +1,5 @@
 # Written by make charts, from the README's install
-# with mode=readiness,publish.label=true,publish.condition=true,rolloutHandover=true
+# with gated=true
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -118,6 +118,8 @@ spec:
               value: "on"
             - name: REDLEADER_KUBE_CONDITION
               value: "on"
+            - name: REDLEADER_KUBE_STAY_READY
+              value: "on"
             - name: REDLEADER_KUBE_DELETION_COST
               value: "on"
             - name: POD_PEER_IP
@@ -167,7 +169,7 @@ spec:
             failureThreshold: 3
           # Probes every second and fails at once, so that a former leader stops receiving requests quickly.
           readinessProbe:
-            httpGet: {path: /readyz, port: redleader}
+            httpGet: {path: "/readyz?stayReady", port: redleader}
             periodSeconds: 1
             timeoutSeconds: 1
             failureThreshold: 1

@@ -63,6 +63,7 @@ impl Profile {
             app_fault: app.fault().cloned(),
             reachability: app.service.reachability.clone(),
             unready: app.unready().map(str::to_owned),
+            stalled_work: app.stalled_work.clone(),
         }
     }
 }

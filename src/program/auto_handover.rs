@@ -76,10 +76,16 @@ impl AutoHandover {
             // This loop goes on while the tasks finish, so that a failure need not wait for them.
             let request = Request::Yield { to };
             let start = if trigger.is_planned() { self.planned_handover.start(request) } else { Start::Now(request) };
+            let Start::Now(request) = start else { continue };
+
+            let stay_ready = &self.planned_handover.stay_ready;
+            if trigger.is_planned() {
+                stay_ready.before_planned_step_down().await;
+            } else {
+                stay_ready.before_step_down_after_failure().await;
+            }
             // An error means that the election has ended, which ends the process.
-            if let Start::Now(request) = start
-                && self.requests.send(request).await.is_err()
-            {
+            if self.requests.send(request).await.is_err() {
                 return;
             }
         }

@@ -17,6 +17,7 @@ use tracing::warn;
 
 use crate::api_server::{Api, ConnectError};
 use crate::clock::BootTimer;
+use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
 use crate::metrics::Metrics;
 use crate::metrics::publishing::Target;
@@ -44,6 +45,7 @@ mod settings;
 mod snapshot;
 mod split_brain;
 pub(crate) mod stale_ready;
+pub(crate) mod stay_ready;
 mod watched_pod;
 mod workload;
 
@@ -55,6 +57,7 @@ pub(crate) use routing::Routing;
 pub use selector::Selector;
 pub(crate) use service::ServiceView;
 pub use settings::{PodName, Settings};
+pub(crate) use stay_ready::StayReady;
 pub(crate) use workload::Workload;
 pub(crate) use workload::{NotRolledOut, Obstacle};
 
@@ -81,6 +84,14 @@ pub(crate) struct Publishing {
     service: Option<ServiceView>,
 }
 
+/// The ports on which this process listens.
+pub(crate) struct OwnPorts {
+    /// The port of `--listen`.
+    pub(crate) listen: Option<u16>,
+    /// The proxy ports and the peer port, or none without the proxy.
+    pub(crate) proxy: Vec<u16>,
+}
+
 /// The timeout for publishing the final state after the lock is released. It delays only this process's exit, not the
 /// successor.
 pub(crate) const FINAL_PUBLISH_LIMIT: Duration = Duration::from_secs(2);
@@ -95,10 +106,12 @@ impl Publishing {
         replica: &Replica,
         ttl: Duration,
         watch: Watch,
+        requests: &Requests,
         metrics: &Metrics,
-        has_proxy: bool,
-        listen_port: Option<u16>,
+        ports: OwnPorts,
     ) -> Result<Self, ConnectError> {
+        let has_proxy = !ports.proxy.is_empty();
+        let listen_port = ports.listen;
         let api = Arc::new(Api::connect(&settings.cluster)?);
         let (sender, snapshots) = watch::channel(Snapshot::default());
         let pod = Arc::new(WatchedPod::new(Arc::clone(&api), settings.pod.clone()));
@@ -113,7 +126,7 @@ impl Publishing {
 
         let mut publishers = JoinSet::new();
         let timer = BootTimer::new().map_err(|err| ConnectError::Timer(err.into()))?;
-        publishers.spawn(snapshot::follow(watch, timer, replica.identity.clone(), has_proxy, sender));
+        publishers.spawn(snapshot::follow(watch.clone(), timer, replica.identity.clone(), has_proxy, sender));
 
         let metrics_of = |target| metrics.publisher(target);
         if let Some(routing) = &routing {
@@ -140,6 +153,12 @@ impl Publishing {
             publishers.spawn(keep_published(predecessor, context.clone(), metrics));
         }
 
+        let mut stay_ready = StayReady::default();
+        if settings.stays_ready {
+            stay_ready = StayReady::new(context.clone(), watch, ports.proxy.into_iter().chain(listen_port).collect());
+            others.spawn(stay_ready.clone().run(requests.clone()));
+        }
+
         if let Some(name) = &settings.lease {
             let lease = LeaseMirror::new(name.clone(), replica.clone(), ttl);
             publishers.spawn(split_brain::watch(lease.clone(), context.clone(), metrics.clone()));
@@ -160,7 +179,8 @@ impl Publishing {
         others.spawn(rbac::report(api, settings.clone()));
 
         // The selector alone does not change how the app is detected.
-        let own_pod = OwnPod { latest: publishes_on_pod.then_some(context.own_pod), routing, port: listen_port };
+        let own_pod =
+            OwnPod { latest: publishes_on_pod.then_some(context.own_pod), routing, stay_ready, port: listen_port };
         Ok(Self { publishers, others, own_pod, service })
     }
 

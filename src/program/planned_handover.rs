@@ -13,6 +13,7 @@ use tracing::{debug, info, warn};
 use crate::clock::{self, Moment, millis};
 use crate::driver::requests::Requests;
 use crate::driver::watch::Watch;
+use crate::program::kubernetes::StayReady;
 use crate::replica::app_findings::SharedFindings;
 use crate::util::backoff::sleep;
 pub use plan::Limits;
@@ -28,6 +29,8 @@ pub struct PlannedHandover {
     watch: Watch,
     findings: SharedFindings,
     requests: Requests,
+    /// Whoever sends the request of a planned step-down prepares this first.
+    pub(crate) stay_ready: StayReady,
 }
 
 /// The start of a planned handover.
@@ -43,7 +46,13 @@ impl PlannedHandover {
     /// Creates the state of a replica that has no task yet.
     #[must_use]
     pub fn new(limits: Limits, watch: Watch, findings: SharedFindings, requests: Requests) -> Self {
-        Self { plan: Arc::new(Mutex::new(Plan::new(limits))), watch, findings, requests }
+        Self {
+            plan: Arc::new(Mutex::new(Plan::new(limits))),
+            watch,
+            findings,
+            requests,
+            stay_ready: StayReady::default(),
+        }
     }
 
     // The tasks
@@ -109,6 +118,10 @@ impl PlannedHandover {
                 },
             }
         };
+
+        if request.is_some() {
+            self.stay_ready.before_planned_step_down().await;
+        }
 
         // A shutdown sends its own request, and only has to be woken. An error means that the election has ended.
         let _ = self.requests.send(request.unwrap_or(Request::Check)).await;

@@ -15,6 +15,8 @@ pub(crate) struct AppFindings {
     pub(crate) checks: CheckFindings,
     pub(crate) detection: DetectionFindings,
     pub(crate) service: ServiceFindings,
+    /// The names of this leader's work that has stalled.
+    pub(crate) stalled_work: Vec<String>,
 }
 
 /// The findings of the configured checks, and of the proxied ports.

@@ -36,6 +36,9 @@ pub struct ReplicaInfo {
     /// The reason why the app does not serve, or would not after an election, if one is known. Unlike `ready`, it
     /// tells a failure from an unknown state, such as that of a wrapper's standby.
     pub unready: Option<String>,
+    /// The names of this leader's work that has stalled.
+    #[cfg_attr(feature = "program", serde(skip_serializing_if = "Vec::is_empty"))]
+    pub stalled_work: Vec<String>,
 }
 
 /// The findings of `--kube-service-selector`. A replica without that flag has none.
@@ -106,8 +109,12 @@ impl ReplicaInfo {
                 kubernetes_node: None,
             },
             unready: optional(fields.next()?),
+            stalled_work: Vec::new(),
         };
         row.reachability.kubernetes_node = optional(fields.next()?);
+
+        let names = fields.next().unwrap_or_default().split(',');
+        row.stalled_work = names.filter_map(optional).collect();
         Some(row)
     }
 
@@ -161,7 +168,12 @@ impl Display for ReplicaInfo {
         write!(f, "\t{unfit}\t{suspect_for_ms}\t{blocks_rollout}")?;
 
         write!(f, "\t{}", as_field(self.unready.as_deref().unwrap_or_default()))?;
-        write!(f, "\t{}", as_field(kubernetes_node.as_deref().unwrap_or_default()))
+        write!(f, "\t{}", as_field(kubernetes_node.as_deref().unwrap_or_default()))?;
+
+        if !self.stalled_work.is_empty() {
+            write!(f, "\t{}", self.stalled_work.join(","))?;
+        }
+        Ok(())
     }
 }
 
@@ -180,7 +192,7 @@ mod tests {
     fn readiness_and_revision_are_read_with_and_without_a_fault() {
         for app_fault in [None, Some(AppFault::new("status 503"))] {
             let replica = ReplicaInfo { app_fault, ready: true, revision: Some("7d9".to_owned()), ..standby() };
-            assert_eq!(ReplicaInfo::parse(&format!("{replica}\tlater")), Some(replica));
+            assert_eq!(ReplicaInfo::parse(&format!("{replica}\t\tlater")), Some(replica));
         }
     }
 
@@ -205,6 +217,13 @@ mod tests {
             "a\tstandby\tmedium\t\t0.17.0\t5\t\tdown\t0\tfalse\t\tdown\tfalse\t7d9\tgone\t0\ttrue\tclosed\tnode-1";
         assert_eq!(replica.to_string(), row);
         assert_eq!(ReplicaInfo::parse(row), Some(replica));
+    }
+
+    #[test]
+    fn the_names_of_stalled_work_come_last() {
+        let replica = ReplicaInfo { stalled_work: vec!["outbox".into(), "relay".into()], ..standby() };
+        assert_eq!(replica.to_string(), format!("{ROW}\toutbox,relay"));
+        assert_eq!(ReplicaInfo::parse(&replica.to_string()), Some(replica));
     }
 
     #[test]

@@ -16,7 +16,7 @@ pub(crate) const README_VALUES: [&str; 3] = [
 ];
 const INSTALLS: [(&str, &str); 4] = [
     ("default", "mode=label"),
-    ("gated", "mode=readiness,publish.label=true,publish.condition=true,rolloutHandover=true"),
+    ("gated", "gated=true"),
     ("lease", "lease.enabled=true"),
     ("without-proxy", "proxy.enabled=false"),
 ];

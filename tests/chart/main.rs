@@ -9,6 +9,7 @@ mod choices;
 mod compatibility;
 mod defaults;
 mod examples;
+mod gated;
 mod generated;
 mod handover;
 mod hooks;

@@ -17,6 +17,7 @@ mod events;
 mod failed_installs;
 mod from_last_release;
 mod gated;
+mod go_migration;
 mod helpers;
 mod image;
 mod inject;
@@ -51,6 +52,7 @@ mod slow_routing;
 mod slow_start;
 mod standard_alerts;
 mod start_order;
+mod stay_ready;
 mod stuck_pods;
 mod tools;
 mod tutorial;
@@ -74,11 +76,13 @@ pub fn all() -> Vec<Case> {
         delivery::CASES,
         dead_watch::CASES,
         gated::CASES,
+        stay_ready::CASES,
         unreachable::CASES,
         operations::CASES,
         inject::CASES,
         recipes::CASES,
         worker::CASES,
+        go_migration::CASES,
         proxy::CASES,
         rbac::CASES,
         outages::CASES,

@@ -107,9 +107,15 @@ mod http {
     mod withdrawal;
 }
 
+/// The module in clients/go. Its tasks are also tested in `http::languages` and `python_client::faults`.
+mod go_client {
+    mod install;
+    mod recipes;
+}
+
 /// The package in clients/python. Its tasks are also tested as a sample in `http::languages`.
 mod python_client {
-    mod faults;
+    pub mod faults;
     mod install;
     mod recipes;
     mod rules;

@@ -55,6 +55,12 @@ fn the_python_client_has_the_version_and_licence_of_the_project_and_no_dependenc
     assert_eq!(read("clients/python/LICENSE"), read("LICENSE"));
 }
 
+#[test]
+fn the_go_client_has_the_licence_of_the_project_and_no_dependencies() {
+    assert!(!read("clients/go/go.mod").contains("require"));
+    assert_eq!(read("clients/go/LICENSE"), read("LICENSE"));
+}
+
 /// Returns the name and version of each crate that the package compiles with these flags.
 fn crates(features: &[&str]) -> BTreeSet<String> {
     let mut cargo = Command::new(env!("CARGO"));

@@ -41,15 +41,15 @@ To show the leader:
     {{- $leaderPod := include "redleader.internal.leaderPod" . }}
 To hand over leadership{{ if eq $leaderPod "LEADER_POD" }}, with the name that the first command prints{{ end }}:
   kubectl -n {{ .Release.Namespace }} exec {{ $leaderPod }} {{ $command }} resign
-    {{- if and .Values.app.image (not .Values.wrap.enabled) }}
+  {{- end }}
+  {{- if and .Values.app.image (not .Values.wrap.enabled) }}
 
-WARNING: The app runs on every replica, and the sidecar does not stop its work on a standby.
+WARNING: The app runs on every replica, and the sidecar does not stop its background work on a standby.
 Let it ask $REDLEADER_URL/leader before each unit of work: see docs/guides/singleton-work.md.
 In a server with several processes, such as gunicorn, each gets the same answer, so keep the work to one of them:
 see docs/guides/singleton-work.md#work-inside-a-web-server.
-      {{- if not $servesOnAll }}
+    {{- if not $servesOnAll }}
 Or set wrap.enabled and app.command, so that it runs only on the leader.
-      {{- end }}
     {{- end }}
   {{- end }}
 {{- end -}}
@@ -91,7 +91,7 @@ To hand over leadership (svc/ selects the leader's pod):
 
 {{/* Explains what a handover does to requests that pass through the proxy. */}}
 {{- define "redleader.internal.withProxyNote" -}}
-  {{- if include "redleader.internal.onlyLeaderReady" . -}}
+  {{- if and (include "redleader.internal.onlyLeaderReady" .) (not (include "redleader.internal.staysReady" .)) -}}
 The proxy passes requests to the app only on the leader, so clients follow the leader.
 {{ print "During a handover, the Service still refuses connections for about "
   (include "redleader.internal.handoverDelay" .) " (handoverDelay), or until the slowest request ends." }}

@@ -49,6 +49,8 @@ pub enum Request {
         /// The replica that should lead next.
         to: Option<Identity>,
     },
+    /// Release the lock in this leadership's step-down without the handover delay. Promises and work still delay it.
+    SkipHandoverDelay(Token),
     /// This replica's ability to do the leader's work.
     Readiness(Readiness),
     /// Stop campaigning, and keep a lock that is held.

@@ -16,6 +16,7 @@ use crate::program::kubernetes::OwnPod;
 use crate::program::proxy::GateSwitch;
 use crate::replica::app_findings::SharedFindings;
 use redleader_core::reply::Token;
+use redleader_core::request::Request;
 
 /// A CMD that has failed a check, or has closed its ports.
 #[derive(Clone, Copy, Debug)]
@@ -38,7 +39,8 @@ pub(crate) struct AppMonitor {
     pub(super) watch: Watch,
     pub(super) findings: SharedFindings,
     pub(super) pod: OwnPod,
-    requests: Requests,
+    /// The mutex keeps the requests in the order of their observations while a step-down lists the Services.
+    requests: tokio::sync::Mutex<Requests>,
 }
 
 impl AppMonitor {
@@ -64,7 +66,7 @@ impl AppMonitor {
             watch,
             findings,
             pod,
-            requests,
+            requests: requests.into(),
         }
     }
 
@@ -156,10 +158,19 @@ impl AppMonitor {
                 Action::StopCommand { termination_grace } => {
                     *self.failed() = replica.token.map(|token| FailedApp { token, termination_grace });
                 }
-                // An error means that the election has ended, which ends the process.
-                Action::Request(request) => drop(self.requests.send(request).await),
+                Action::Request(request) => self.send(request).await,
             }
         }
+    }
+
+    async fn send(&self, request: Request) {
+        let requests = self.requests.lock().await;
+        if matches!(request, Request::Resign { .. } | Request::Health(false)) {
+            self.pod.stay_ready.before_step_down_after_failure().await;
+        }
+
+        // An error means that the election has ended, which ends the process.
+        let _ = requests.send(request).await;
     }
 
     /// Updates the machine, and publishes its state before any other observation can change it.

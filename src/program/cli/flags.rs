@@ -328,6 +328,13 @@ pub struct KubernetesArgs {
     #[arg(long, value_name = "on|off", env = "REDLEADER_KUBE_DELETION_COST", hide_env_values = true)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
     pub kube_deletion_cost: String,
+    /// In a handover, skip --handover-delay and pass /readyz?stayReady until the successor's pod is Ready.
+    ///
+    /// This applies only while no Service bypasses the proxy. It needs `--proxy` and `--kube-label`, and works only in a
+    /// sidecar on Redis nodes.
+    #[arg(long, value_name = "on|off", env = "REDLEADER_KUBE_STAY_READY", hide_env_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
+    pub kube_stay_ready: String,
     /// Mirror the lock in a Lease with this name, creating the Lease if needed.
     #[arg(long, value_name = "NAME", env = "REDLEADER_KUBE_LEASE", hide_env_values = true)]
     pub kube_lease: Option<String>,

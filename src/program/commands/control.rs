@@ -11,7 +11,7 @@ use tokio::net::{TcpStream, UnixStream};
 
 use crate::program::commands::CommandOutput;
 use crate::program::http::client::{self, ClientError, Method, ReadBody};
-use crate::program::http::{ControlAddress, Faults, Report};
+use crate::program::http::{ControlAddress, Faults, OwnWork, Report};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::log;
 use crate::replica::app_fault::AppFault;
@@ -108,6 +108,11 @@ pub(super) async fn faults(control: &ControlAddress) -> Faults {
 /// Returns the fault of the local replica's own app, if it reports one.
 pub(super) async fn own_fault(control: &ControlAddress) -> Option<AppFault> {
     ask_about_apps(control, "/fault").await
+}
+
+/// Returns the state of the local replica's named work.
+pub(super) async fn own_work(control: &ControlAddress) -> OwnWork {
+    ask_about_apps(control, "/work").await
 }
 
 async fn ask_about_apps<T: DeserializeOwned + Default>(control: &ControlAddress, path: &str) -> T {

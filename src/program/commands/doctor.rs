@@ -28,6 +28,7 @@ use crate::program::commands::doctor::finding::{Finding, Problem, Severity, merg
 use crate::program::commands::doctor::report::Report;
 use crate::program::commands::{CommandOutput, app_faults, plugin};
 use crate::program::config::{DoctorConfig, Output};
+use crate::program::http::Faults;
 use crate::program::kubernetes::Settings;
 use crate::program::output::exit::ExitCode;
 use crate::program::output::log;
@@ -77,7 +78,7 @@ pub async fn doctor(config: DoctorConfig) -> CommandOutput {
     // A roll call publishes on the lock's channel, so a lock without replicas gets none.
     let has_replicas = target.lease.is_some() || nodes.iter().any(|node| node.may_have_replicas);
     let faults =
-        if has_replicas { app_faults::of_replicas(&target, &seen, control.as_ref()).await } else { Vec::new() };
+        if has_replicas { app_faults::of_replicas(&target, &seen, control.as_ref()).await } else { Faults::default() };
     findings.extend(app::check(proxy.as_ref(), target.lock.as_str(), seen.holder().as_ref(), faults).await);
 
     let findings = merge(findings);

@@ -37,9 +37,10 @@ use crate::program::auto_handover::{AutoHandover, Rules};
 use crate::program::commands::connect;
 use crate::program::config::{Config, Listen, ShutdownTimes};
 use crate::program::http::{self, Endpoints, Reporter};
-use crate::program::kubernetes::{Publishing, Settings};
+use crate::program::kubernetes::{OwnPorts, Publishing, Settings};
 use crate::program::planned_handover::PlannedHandover;
 use crate::program::proxy::Proxy;
+use crate::program::stalled_work;
 use crate::program::supervisor::{
     Inherited, Programs, StopSignals, Suspension, end_on_panic, is_job, kill_group_at_once, step_down_if_stalled,
     unblock_signals,
@@ -78,6 +79,11 @@ pub fn run(config: Config) -> Result<u8, RunError> {
     log_started(&config, shutdown.stops_within);
     let plan = shutdown.stop_plan.map(|stop_plan| wrapper::plan(programs, &config, stop_plan, &listeners, inherited));
     let health = watch_app(&config, &endpoints, proxy.as_ref(), publishing.as_ref());
+    tokio::spawn(stalled_work::report(
+        endpoints.named_work.clone(),
+        endpoints.watch.clone(),
+        endpoints.findings.clone(),
+    ));
     let nodes = election.nodes();
     let auto_handover = start_auto_handover(&config, &endpoints, &nodes, &health, publishing.as_ref());
     let (work, state) = wrapper::create(plan, &endpoints, proxy.as_ref(), health)?;
@@ -188,15 +194,21 @@ fn start_publishing(
     endpoints: &mut Endpoints,
 ) -> Result<Option<Publishing>, RunError> {
     let Some(settings) = &config.kubernetes else { return Ok(None) };
-    let Endpoints { ttl, watch, metrics, proxy, .. } = &*endpoints;
-    let port = match config.listen {
+    let Endpoints { ttl, watch, requests, metrics, .. } = &*endpoints;
+    let listen = match config.listen {
         Listen::Off => None,
         Listen::At(address) => Some(address.port()),
         Listen::Everywhere(port) => Some(port),
     };
 
-    let publishing = Publishing::start(settings, replica, *ttl, watch.clone(), metrics, proxy.is_some(), port)?;
+    let mut ports = OwnPorts { listen, proxy: Vec::new() };
+    if let Some(proxy) = &config.proxy {
+        ports.proxy.extend(proxy.ports.iter().map(|port| port.number).chain([proxy.peer_address.port()]));
+    }
+
+    let publishing = Publishing::start(settings, replica, *ttl, watch.clone(), requests, metrics, ports)?;
     endpoints.routing = publishing.routing();
+    endpoints.planned_handover.stay_ready = publishing.own_pod().stay_ready;
     Ok(Some(publishing))
 }
 

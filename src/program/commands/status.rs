@@ -13,7 +13,7 @@ use crate::program::commands::query::LockReader;
 use crate::program::commands::{CommandOutput, app_faults, control, plugin};
 use crate::program::config::{Output, StatusConfig, Target};
 use crate::program::http::report::{HolderKind, Node, Quorum, describe};
-use crate::program::http::{ControlAddress, ReplicaFault};
+use crate::program::http::{ControlAddress, OwnWork, ReplicaFault};
 use crate::program::output::exit::ExitCode;
 use crate::program::output::lines::Lines;
 use crate::replica::app_fault::AppFault;
@@ -64,6 +64,8 @@ struct Apps {
     of_leader: Option<AppFault>,
     /// The faults of the other replicas, if they may explain why nothing serves.
     of_others: Vec<ReplicaFault>,
+    /// The names of the leader's work that has stalled.
+    stalled_work: Vec<String>,
 }
 
 impl Apps {
@@ -75,7 +77,8 @@ impl Apps {
         has_service: bool,
     ) -> Self {
         let Some(holder) = seen.holder() else {
-            return Self { of_leader: None, of_others: app_faults::of_replicas(target, seen, control).await };
+            let of_others = app_faults::of_replicas(target, seen, control).await.replicas;
+            return Self { of_others, ..Self::default() };
         };
         // A roll call involves every replica, which would be too much for each check of a healthy lock. A leader
         // without the proxy can therefore be asked only on its own host.
@@ -84,15 +87,25 @@ impl Apps {
             Some(control) if is_local && holder.owner.address().is_none() => control::own_fault(control).await,
             Some(_) | None => holder.app_fault(target.lock.as_str()).await,
         };
-        // An unreachable leader is the exception, because `kubectl exec` may not reach its pod either.
-        if of_leader.is_none() && !has_service {
-            return Self::default();
+        let own_work = match control {
+            Some(control) if local.is_some() => control::own_work(control).await,
+            Some(_) | None => OwnWork::default(),
+        };
+
+        // The exceptions are an unreachable leader and named work, because `kubectl exec` may reach only a standby.
+        if of_leader.is_none() && !has_service && (is_local || !own_work.is_named) {
+            return Self { stalled_work: own_work.stalled, ..Self::default() };
         }
 
-        let mut of_others = app_faults::of_replicas(target, seen, control).await;
+        let faults = app_faults::of_replicas(target, seen, control).await;
+        let stalled_work = if is_local { own_work.stalled } else { faults.stalled_work };
+        let mut of_others = faults.replicas;
         let listed = of_others.extract_if(.., |other| holder.owner.identity() == Some(&other.identity)).last();
-        let Some(of_leader) = of_leader.or(listed.map(|leader| leader.fault)) else { return Self::default() };
-        Self { of_leader: Some(of_leader), of_others }
+        let of_leader = of_leader.or(listed.map(|leader| leader.fault));
+        if of_leader.is_none() {
+            of_others.clear();
+        }
+        Self { of_leader, of_others, stalled_work }
     }
 
     /// Returns true if the leader's app serves, or is starting and has not failed on any replica before.
@@ -175,6 +188,9 @@ fn text(lock: &str, seen: &Observation, replica: Option<&serde_json::Value>, app
     for ReplicaFault { identity, fault } in &apps.of_others {
         label(&mut out, "app", &format!("{identity}: {fault}"));
     }
+    if !apps.stalled_work.is_empty() {
+        label(&mut out, "stalled", &apps.stalled_work.join(", "));
+    }
 
     if let Some(lease) = seen.lease() {
         let renewed =
@@ -235,6 +251,8 @@ struct StatusReport<'a> {
     app_fault: Option<String>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     standby_faults: &'a [ReplicaFault],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    stalled_work: &'a [String],
     quorum: Quorum,
     nodes: Vec<Node>,
     replica: Option<serde_json::Value>,
@@ -260,6 +278,7 @@ fn json(
         since: since(seen, replica.as_ref()),
         app_fault: apps.of_leader.as_ref().map(ToString::to_string),
         standby_faults: &apps.of_others,
+        stalled_work: &apps.stalled_work,
         quorum: seen.quorum_report(),
         nodes: seen.nodes.iter().map(node).collect(),
         replica,

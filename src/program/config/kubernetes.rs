@@ -13,6 +13,7 @@ use crate::program::config::error_list::ConfigErrors;
 use crate::program::config::{lease, value};
 use crate::program::kubernetes::{PodName, Selector, Settings, Workload};
 
+const STAY_READY: &str = "--kube-stay-ready";
 const SERVICE_SELECTOR: &str = "--kube-service-selector";
 
 /// The replica's pod. Each field is `None` if it was not configured.
@@ -48,6 +49,13 @@ pub(super) fn settings(
     let condition = switch("--kube-condition", &args.kube_condition);
     let events = switch("--kube-events", &args.kube_events);
     let deletion_cost = switch("--kube-deletion-cost", &args.kube_deletion_cost);
+    let stays_ready = switch(STAY_READY, &args.kube_stay_ready);
+    if stays_ready && !label {
+        errors.add(STAY_READY, ValueError::Needs("--kube-label"));
+    }
+    if stays_ready && lease::given(target).is_some() {
+        errors.add(STAY_READY, ValueError::Conflicts("--lease"));
+    }
 
     // As with the switches, an empty value counts as unset.
     let lease = args.kube_lease.as_deref().filter(|name| !name.trim().is_empty());
@@ -92,7 +100,26 @@ pub(super) fn settings(
     let pod = PodName { name: name?, namespace: namespace?, uid: uid? };
 
     warn_about(&cluster, errors);
-    Some(Settings { pod, label, condition, events, deletion_cost, lease, service_selector, cluster })
+    Some(Settings { pod, label, condition, events, deletion_cost, stays_ready, lease, service_selector, cluster })
+}
+
+/// Rejects `--kube-stay-ready` unless a sidecar's proxy keeps the requests from the former leader's app.
+pub(super) fn check_stay_ready(
+    settings: Option<&Settings>,
+    has_proxy: bool,
+    has_child: bool,
+    errors: &mut ConfigErrors,
+) {
+    if !settings.is_some_and(|settings| settings.stays_ready) {
+        return;
+    }
+
+    if !has_proxy {
+        errors.add(STAY_READY, ValueError::Needs("--proxy"));
+    }
+    if has_child {
+        errors.add(STAY_READY, ValueError::Conflicts("CMD"));
+    }
 }
 
 /// Parses `--kube-service-selector`. An empty value counts as unset.

@@ -97,6 +97,7 @@ impl Config {
         let routing_delay = proxy::routing_delay(&args.proxy, &mut errors);
         let proxy = proxy::settings(&args.proxy, timing, routing_delay, &mut errors);
         let proxy = proxy.map(|proxy| planned_handover::with_write_timeout(proxy, args));
+        kubernetes::check_stay_ready(kubernetes.as_ref(), proxy.is_some(), has_child, &mut errors);
         let planned_handover = planned_handover::limits(args, &mut errors);
 
         let stop_timeout = timing.map(Timing::stop_timeout).unwrap_or_default();

@@ -125,6 +125,23 @@ fn all_errors_are_reported_at_once_without_secrets() {
 }
 
 #[test]
+fn a_pod_stays_ready_only_as_a_labelled_sidecar_with_the_proxy_on_redis_nodes() {
+    let pod = "--kube-stay-ready --pod-name a --pod-namespace n --pod-uid u";
+    let proxy = "--proxy 9080=http://127.0.0.1:8080 --peer-address 10.0.0.1:9798";
+    assert_eq!(errors(&format!("{VALID} {pod} {proxy} --kube-label")), [""; 0]);
+
+    for (words, cause) in [
+        (format!("{VALID} {pod} {proxy}"), "--kube-label"),
+        (format!("{VALID} {pod} --kube-label"), "--proxy"),
+        (format!("--lease n/job {pod} {proxy} --kube-label"), "--lease"),
+        (format!("{VALID} {pod} {proxy} --kube-label -- app"), "CMD"),
+    ] {
+        let errors = errors(&words);
+        assert!(errors[0].starts_with("--kube-stay-ready: ") && errors[0].contains(cause), "{errors:?}");
+    }
+}
+
+#[test]
 fn only_the_lock_and_the_nodes_are_required() {
     assert_eq!(
         errors(""),

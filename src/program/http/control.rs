@@ -108,6 +108,7 @@ pub fn control(endpoints: Endpoints) -> Router {
         .route("/leader", read(leader))
         .route("/serving", get(serving))
         .route("/fault", get(super::faults::own_fault))
+        .route("/work", get(super::faults::own_work))
         .route("/faults", get(super::faults::faults))
         .fallback(|| ready(line(StatusCode::NOT_FOUND, "no such path")))
         .layer(middleware::from_fn(reject_browsers))
@@ -190,7 +191,7 @@ async fn resign(
         (Some(cooldown), Some(to)) => Request::HandOver { to, cooldown },
     };
     match endpoints.planned_handover.start(request) {
-        Start::Now(request) => send(&endpoints, request, &format!("stepping down{successor}; {then}")),
+        Start::Now(request) => step_down(&endpoints, request, &format!("stepping down{successor}; {then}")).await,
         Start::AfterTasks => {
             line(StatusCode::ACCEPTED, format_args!("stepping down{successor} after the app's tasks; {then}"))
         }
@@ -225,7 +226,7 @@ async fn hand_over(State(endpoints): State<Arc<Endpoints>>) -> Response {
     if response.status().is_success()
         && let Start::Now(resign) = endpoints.planned_handover.start(resign)
     {
-        response = send(&endpoints, resign, "");
+        response = step_down(&endpoints, resign, "").await;
     }
     if !response.status().is_success() {
         return response;
@@ -280,6 +281,11 @@ fn cooldown(text: &str) -> Result<Duration, String> {
         return Err("`for` must be at most 24h: use `drain` for a replica that should not campaign again".to_owned());
     }
     Ok(duration)
+}
+
+async fn step_down(endpoints: &Endpoints, request: Request, accepted: &str) -> Response {
+    endpoints.planned_handover.stay_ready.before_planned_step_down().await;
+    send(endpoints, request, accepted)
 }
 
 fn send(endpoints: &Endpoints, request: Request, accepted: &str) -> Response {

@@ -26,15 +26,16 @@ pub(super) async fn drained(State(endpoints): State<Arc<Endpoints>>) -> Response
     limited(wait(&endpoints)).await
 }
 
-/// Serves `/finished`, for the container of a gated app. It answers as soon as no task keeps the replica leading,
-/// because only the app's SIGTERM ends the connections that bypass the proxy.
+/// Serves `/finished`, for the container of a gated app. It answers as soon as no task keeps the replica leading and
+/// the pod does not stay Ready, because only the app's SIGTERM ends the connections that bypass the proxy.
 pub(super) async fn finished(State(endpoints): State<Arc<Endpoints>>) -> Response {
+    let stay_ready = &endpoints.planned_handover.stay_ready;
     limited(async {
         // The kubelet starts the hooks of both containers together, so the handover may not be announced yet.
         let announcement = while_true(&endpoints, |leadership, now| {
             let token = endpoints.watch.leading().map(|belief| belief.token);
-            let has_tasks = token.is_some_and(|token| endpoints.planned_handover.has_tasks(token));
-            has_tasks && endpoints.finish_time_left(leadership, now).is_none()
+            let may_wait = |token| stay_ready.is_enabled() || endpoints.planned_handover.has_tasks(token);
+            token.is_some_and(may_wait) && endpoints.finish_time_left(leadership, now).is_none()
         });
         tokio::select! {
             () = announcement => {}
@@ -44,6 +45,12 @@ pub(super) async fn finished(State(endpoints): State<Arc<Endpoints>>) -> Respons
         }
 
         while_true(&endpoints, |leadership, now| endpoints.finish_time_left(leadership, now).is_some()).await;
+
+        // The pod is Ready only while the app runs.
+        tokio::select! {
+            () = stay_ready.ended() => {}
+            () = endpoints.findings.failure() => {}
+        }
         state(&endpoints)
     })
     .await

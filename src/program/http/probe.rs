@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
 
@@ -11,10 +12,15 @@ use crate::clock::Moment;
 use crate::program::kubernetes::Routing;
 use redleader_core::leadership::Leadership;
 
-/// Serves `/readyz`: 200 while this replica leads, and 503 otherwise.
-pub(super) fn ready(endpoints: &Endpoints) -> Response {
+/// Serves `/readyz`: 200 while this replica leads, and 503 otherwise. With `?stayReady`, it also passes while a former
+/// leader stays in its Services for its successor.
+pub(super) fn ready(endpoints: &Endpoints, request: &Request) -> Response {
     let (leadership, now) = endpoints.leadership();
-    line(ok_if(leadership.is_leading(now)), endpoints.reason(&leadership, now))
+    let mut passes = leadership.is_leading(now);
+    if request.uri().query() == Some("stayReady") {
+        passes = endpoints.planned_handover.stay_ready.passes_probe(passes, now);
+    }
+    line(ok_if(passes), endpoints.reason(&leadership, now))
 }
 
 /// Serves `/healthz`: 200 if a quorum was reachable within the last TTL, on leaders and standbys alike.

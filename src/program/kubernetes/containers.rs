@@ -123,12 +123,17 @@ impl PodSpec {
         self.readiness_gates.iter().any(|gate| gate.condition_type == condition)
     }
 
+    pub(super) fn ports_named(&self, name: &str) -> impl Iterator<Item = u16> {
+        let ports = self.containers.iter().chain(&self.init_containers).flat_map(|container| &container.ports);
+        ports.filter(move |port| port.name == name).map(|port| port.container_port)
+    }
+
     /// Returns true if a container's readiness probe requests `/readyz` on `port`.
     pub(super) fn probes_leadership(&self, port: u16) -> bool {
         let containers = self.init_containers.iter().chain(&self.containers);
         let paths = containers.filter_map(|container| container.probed_path(port));
 
-        // The kubelet adds a missing slash, and `/readyz` ignores a query.
+        // The kubelet adds a missing slash, and no query lets a standby pass.
         paths.filter_map(|path| path.split('?').next()).any(|path| matches!(path, "/readyz" | "readyz"))
     }
 

@@ -113,6 +113,11 @@ impl Pod {
         self.spec.has_readiness_gate(CONDITION)
     }
 
+    /// Returns the numbers of the containers' ports with this name.
+    pub(super) fn ports_named(&self, name: &str) -> impl Iterator<Item = u16> {
+        self.spec.ports_named(name)
+    }
+
     /// Returns true if a readiness probe of the pod requests `/readyz` on `port`.
     pub(super) fn probes_leadership(&self, port: u16) -> bool {
         self.spec.probes_leadership(port)

@@ -38,6 +38,9 @@ impl Settings {
             need(pods("watch"), "--kube-deletion-cost");
             need(pods("patch"), "--kube-deletion-cost");
         }
+        if self.stays_ready {
+            need(Permission::of("list", "", "services"), "--kube-stay-ready");
+        }
         if self.service_selector.is_some() {
             need(pods("get"), "--kube-service-selector");
             need(pods("watch"), "--kube-service-selector");
@@ -104,6 +107,7 @@ mod tests {
             condition: false,
             events: false,
             deletion_cost: false,
+            stays_ready: false,
             lease: None,
             service_selector: None,
             cluster: Default::default(),

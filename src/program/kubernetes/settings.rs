@@ -16,6 +16,8 @@ pub struct Settings {
     pub events: bool,
     /// Enables the annotation `controller.kubernetes.io/pod-deletion-cost`.
     pub deletion_cost: bool,
+    /// Keeps a gated former leader Ready until its successor is.
+    pub stays_ready: bool,
     /// The name of the Lease that mirrors the lock, if any.
     pub lease: Option<String>,
     /// The selector of the Service in which the leader's pod has to be, if any.

@@ -5,10 +5,11 @@ use std::time::Duration;
 use super::gated::app::App;
 use super::operations::manual;
 use super::tutorial::readme::{requests_during, resign};
-use super::unreachable::shared::{GATED, Leader};
+use super::unreachable::shared::{GATED, Leader, STAYS_READY};
 use crate::argocd::Application;
 use crate::caller::assert_no_call_fails;
 use crate::case::Case;
+use crate::clients::Clients;
 use crate::cluster::{Cluster, IMAGE, WEB_2, must_succeed, seconds_since};
 use crate::release::{LONG, Release, chart};
 use crate::released::{chart_of, tag};
@@ -23,6 +24,7 @@ pub const CASES: &[Case] = &[
     Case::new("argocd-hooks", with_hooks, "the hooks block that revert, and turning them off keeps the leader")
         .soak_only(),
     Case::new("argocd-upgrade", upgrade, "Argo CD upgrades the last release, and reverts that").soak_only(),
+    Case::new("argocd-upgrade-gated", upgrade_to_gated, "it does so from the four values to `gated`").soak_only(),
 ];
 
 const GUIDE: &str = "guides/gitops.md";
@@ -102,7 +104,7 @@ fn default_install(cluster: &Cluster) {
 }
 
 fn gated_install(cluster: &Cluster) {
-    let managed = Managed::new(cluster, "argocd-gated", &[GATED]);
+    let managed = Managed::new(cluster, "argocd-gated", &[STAYS_READY]);
     managed.run_commands("Gated pods");
     check(managed, each_change);
 }
@@ -157,26 +159,51 @@ fn each_change(managed: &mut Managed<'_>) {
 }
 
 fn upgrade(cluster: &Cluster) {
+    upgrade_and_revert(Managed::new(cluster, "argocd-upgrade", &[]), None);
+}
+
+fn upgrade_to_gated(cluster: &Cluster) {
+    let managed = Managed::new(cluster, "argocd-upgrade-gated", &[GATED]);
+    managed.run_commands("Gated pods");
+    upgrade_and_revert(managed, Some(STAYS_READY));
+}
+
+/// Installs the last release, and upgrades it. `instead` replaces the four gated values then.
+fn upgrade_and_revert(mut managed: Managed<'_>, instead: Option<&str>) {
     let last = Released::newest();
-    let mut managed = Managed::new(cluster, "argocd-upgrade", &[&tag(&last.image())]);
+    managed.app.release.values.push(tag(&last.image()));
     let old_values = managed.app.release.values.clone();
     managed.application.commit(&managed.app.release, &chart_of(last));
     managed.settle();
     let password = managed.app.release.password();
+    let service = managed.app.release.service();
 
-    managed.app.release.values.push(tag(IMAGE));
+    let clients = Clients::start(&service);
+    managed.app.release.values.retain(|value| value != GATED);
+    managed.app.release.values.extend(instead.map(str::to_owned).into_iter().chain([tag(IMAGE)]));
     managed.commit();
-    managed.settle();
-    let requests = requests_during(&managed.app.release, &managed.app.release.service(), "resign", resign);
+    clients.wait_for(&managed.settle());
+    let upgrade = clients.finish();
 
+    let resignation = requests_during(&managed.app.release, &service, "resign", resign);
+
+    let clients = Clients::start(&service);
     managed.app.release.values = old_values;
     managed.application.commit(&managed.app.release, &chart_of(last));
-    managed.settle();
+    clients.wait_for(&managed.settle());
+    let revert = clients.finish();
     assert_eq!(managed.app.release.password(), password);
 
+    let name = managed.app.release.name.clone();
+    figure(&format!("{name} x the upgrade"), &upgrade.to_string());
+    figure(&format!("{name} x its revert"), &revert.to_string());
+
     drop(managed.application);
-    requests.assert_only_leaders_answered("after the upgrade", &managed.app.finish());
-    assert_eq!(requests.failed(), 0, "{requests}");
+    let report = managed.app.finish();
+    for requests in [&upgrade, &resignation, &revert] {
+        requests.assert_only_leaders_answered(&name, &report);
+    }
+    assert_eq!(resignation.failed(), 0, "{resignation}");
 }
 
 /// Leaves the hooks on, and so shows that the other cases can fail.

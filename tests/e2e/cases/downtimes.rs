@@ -3,11 +3,11 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::events::{self, GATED, LABEL, LOST, Mode};
-use super::gated::app::{AS_IN_README, App, GRACE};
+use super::events::{self, LABEL, LOST, Mode};
+use super::gated::app::{AS_IN_README, App, GRACE, PROBE};
 use super::proxy::handovers::PROXY;
 use super::unreachable::second_node;
-use super::unreachable::shared::{APP_STAYS_DOWN, Leader, wait_for_answer};
+use super::unreachable::shared::{APP_STAYS_DOWN, Leader, STAYS_READY, wait_for_answer};
 use crate::caller::get_within;
 use crate::case::{Case, Stage, in_parallel};
 use crate::clients::{Clients, Requests};
@@ -24,6 +24,7 @@ pub const CASES: &[Case] = &[
         .soak_only(),
 ];
 
+const GATED: Mode = events::GATED.with_values(&[STAYS_READY, PROBE]);
 const RUNS: usize = 3;
 const REPLICAS: usize = 3;
 
@@ -163,7 +164,7 @@ fn hang_app(app: &mut App<'_>, leader: &str) {
     app.set(leader, "ready");
 }
 
-fn crash_app(app: &mut App<'_>, leader: &str) {
+pub fn crash_app(app: &mut App<'_>, leader: &str) {
     let address = format!("{}:8080", pod::address(&app.release.pod(leader).expect("the pod exists")));
     assert_eq!(get_within(&address, SLOW_TIMEOUT, "/set/crashed"), None, "the app exits");
     wait_for_answer(app, &[leader]);

@@ -90,12 +90,12 @@ fn subcommands_match_the_contract() {
 fn shared_flags(command: &str) -> BTreeSet<String> {
     const NODES: &str = "--redis --redis-file --redis-username --redis-password-file --redis-ca-file --redis-cert-file \
                          --redis-key-file --allow-unseen-failover --allow-replicated-node";
-    const LOCK: &str = "--lock --lease --ttl --clock-margin --node-timeout --quarantine --connect-timeout";
+    const LOCK: &str = "--lock --app-name --lease --ttl --clock-margin --node-timeout --quarantine --connect-timeout";
     const CLUSTER: &str = "--kubeconfig --context --kube-proxy";
     const POD: &str = "--pod-name --pod-namespace --pod-uid";
     const ENDPOINTS: &str = "--listen --control";
     const CHECKED: &str = "--renew-every --grace --kube-label --kube-condition --kube-events --kube-deletion-cost \
-                           --kube-lease --priority --prefer-zone --zone --proxy --peer-address";
+                           --kube-stay-ready --kube-lease --priority --prefer-zone --zone --proxy --peer-address";
     const SERVICE: &str = "--kube-service-selector";
     let groups: &[&str] = match command {
         "status" => &[NODES, LOCK, CLUSTER, ENDPOINTS, SERVICE],

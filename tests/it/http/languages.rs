@@ -1,7 +1,6 @@
 //! Lints the programs of examples/languages, and runs them unchanged alongside a sidecar.
 
 mod long_tasks;
-mod migration;
 mod overlap;
 mod short_tasks;
 mod sidecar;
@@ -17,7 +16,9 @@ use rustix::process::Signal;
 use self::sidecar::Sidecar;
 use self::sockets::{Relay, Store};
 use test_support::python_client::installed;
-use test_support::{Port, Process, ReplicaOptions, Servers, TempDir, cache, eventually, run, setting, wait_until};
+use test_support::{
+    Port, Process, ReplicaOptions, Servers, TempDir, cache, eventually, repository, run, setting, wait_until,
+};
 
 /// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -133,20 +134,23 @@ fn dotnet_warns_once() {
 
 #[test]
 #[ignore = "needs go"]
-fn go_withdraws_its_promise() {
+fn go_withdraws_its_promise_only_on_request() {
     long_tasks::withdraw_their_promise(go);
+    long_tasks::keep_their_promise_by_default(go);
 }
 
 #[test]
 #[ignore = "needs java"]
-fn java_withdraws_its_promise() {
+fn java_withdraws_its_promise_only_on_request() {
     long_tasks::withdraw_their_promise(java);
+    long_tasks::keep_their_promise_by_default(java);
 }
 
 #[test]
 #[ignore = "needs typescript"]
-fn node_js_withdraws_its_promise() {
+fn node_js_withdraws_its_promise_only_on_request() {
     long_tasks::withdraw_their_promise(node_js);
+    long_tasks::keep_their_promise_by_default(node_js);
 }
 
 #[test]
@@ -217,8 +221,7 @@ macro_rules! task_tests {
     };
 }
 
-// A Go task returns no error, and its panic ends the process.
-task_tests!(go_tasks, go, "needs go", may_return_while_a_timer_runs);
+task_tests!(go_tasks, go, "needs go", may_return_while_a_timer_runs, may_throw_once, may_always_throw);
 task_tests!(
     node_js_tasks,
     node_js,
@@ -265,16 +268,10 @@ fn node_js_leaves_the_global_timers_usable() {
     project.check(project.program);
 }
 
-#[test]
-#[ignore = "needs go"]
-fn go_redsync_replicas_move_to_the_sidecar_by_the_guide() {
-    migration::follow_the_guide(&go(LONG_TASK));
-}
-
 /// Reads the sources instead of running them, because another process on the host may own the default port.
 #[test]
 fn every_example_defaults_to_the_local_sidecar() {
-    for file in ["app.go", "App.java", "app.mjs", "Program.cs"] {
+    for file in ["App.java", "app.mjs", "Program.cs"] {
         let has_default = |line: &str| line.contains("REDLEADER_URL") && line.contains("http://127.0.0.1:9797");
         assert!(source(file, Units::AsDocumented).lines().any(has_default), "{file}");
     }
@@ -290,6 +287,8 @@ enum Units {
     Task {
         steps: usize,
     },
+    /// That task of 10 s, without the request for a fast handover.
+    OrdinaryTask,
     /// That task of 10 s, which ignores its cancellation.
     StubbornTask,
     /// A task that ends at once, in the way that this value of `TASK` selects.
@@ -309,6 +308,10 @@ fn source(file: &str, units: Units) -> String {
         Units::Task { steps } => {
             text.replace("step < 100", &format!("step < {steps}")).replace("range(100)", &format!("range({steps})"))
         }
+        Units::OrdinaryTask => text
+            .replace(", FastHandover: true", "")
+            .replace(", { fastHandover: true }", "")
+            .replace("(Handover.FAST,", "(Handover.ORDINARY,"),
         Units::StubbornTask => text
             .replace(" && ctx.Err() == nil; step++", "; step++")
             .replace("(100, null, { signal })", "(100)")
@@ -354,6 +357,8 @@ fn go(units: Units) -> Project {
     // With these flags it shares the compiled standard library with the other Go programs of the tests.
     const FLAGS: &str = "-trimpath -buildvcs=false -gcflags=all=-dwarf=false";
     let mut project = Project::of("app.go", &source("app.go", units), "./app").with(units);
+    let manifest = std::fs::read_to_string("examples/languages/go.mod").unwrap();
+    project.directory.write("go.mod", &manifest.replace("../..", &repository().display().to_string()));
     project.environment.push(("CGO_ENABLED", "0".to_owned()));
     assert_eq!(project.check("gofmt -d app.go"), "");
     project.check(&format!("go vet {FLAGS} app.go"));
@@ -490,7 +495,7 @@ impl Project {
             self.environment.push(("TASK", kind.to_owned()));
         }
 
-        let is_task = matches!(units, Units::Task { .. } | Units::StubbornTask | Units::ShortTask(_));
+        let is_task = !matches!(units, Units::AsDocumented | Units::Longest);
         Self { argument: is_task.then_some("long"), ..self }
     }
 

@@ -8,7 +8,7 @@ use socket2::{Domain, Socket, Type};
 use test_support::connection::{Connection, Message, request};
 use test_support::{LONG, Replica, Servers, eventually};
 
-use super::validity::{WAITING, options, report, with_standby};
+use super::validity::{TIMERS, WAITING, options, report, with_standby};
 
 const NOT_MONITORED: &str = "work is not monitored";
 
@@ -171,4 +171,40 @@ fn a_malformed_value_is_rejected_and_promises_nothing() {
     assert_eq!(leader.get("/leader/done?work=a").unwrap().status, 405);
     assert_eq!(gauge(&leader, "running", "a"), None);
     assert_leads_without_promise(&leader);
+}
+
+#[test]
+#[ignore = "needs redis"]
+fn status_doctor_and_the_log_name_stalled_work() {
+    let nodes = Servers::start(3);
+    let (leader, standby) = with_standby(&nodes, options(&nodes, "leader"));
+    let lock = leader.leader_json()["lock"].as_str().unwrap().to_owned();
+    let ask = |replica: &Replica, words: &[&str]| {
+        replica.command(&[words, &["--lock", &lock, "--redis", &nodes.urls().join(",")], &TIMERS].concat())
+    };
+
+    for replica in [&leader, &standby] {
+        name(replica, "outbox");
+        report(replica, "/leader?for=0s&work=relay&stallsAfter=1s");
+    }
+    assert_eq!(leader.wait_for_message("work stalled", 1, LONG).text("work"), "relay");
+
+    for replica in [&leader, &standby] {
+        let status = ask(replica, &["status"]);
+        assert!(status.code == 0 && status.stdout.contains("\nstalled relay\n"), "{status:?}");
+        assert!(ask(replica, &["status", "-o", "json"]).stdout.contains(r#""stalledWork":["relay"]"#));
+
+        let doctor = ask(replica, &["doctor"]).stdout;
+        assert!(doctor.contains("the work relay has stalled") && !doctor.contains("outbox"), "{doctor}");
+    }
+
+    report(&leader, "/leader?for=0s&work=relay&stallsAfter=90s&progress=0ms");
+    leader.wait_for_message("work no longer stalled", 1, LONG);
+    for command in ["status", "doctor"] {
+        assert!(!ask(&standby, &[command]).stdout.contains("stalled"));
+    }
+    assert_eq!([&leader, &standby].map(|replica| replica.logged("work stalled").len()), [1, 0]);
+
+    report(&leader, "/leader?for=0s&work=relay&stallsAfter=1s");
+    leader.wait_for_message("work stalled", 2, LONG);
 }

@@ -10,7 +10,7 @@ use test_support::{
     boot_ms, eventually, let_time_pass,
 };
 
-const TIMERS: [&str; 4] = ["--ttl", "3s", "--node-timeout", "600ms"];
+pub(super) const TIMERS: [&str; 4] = ["--ttl", "3s", "--node-timeout", "600ms"];
 pub(super) const WAITING: &str = "waiting for the promised validity";
 
 pub(super) fn options(nodes: &Servers, identity: &str) -> ReplicaOptions {

@@ -1,13 +1,15 @@
-//! `RedleaderWorkStalled` in a real Prometheus, with real sidecars and the Python client.
+//! `RedleaderWorkStalled` in a real Prometheus, with real sidecars and the Python and Go clients.
 //!
 //! Each case has a lock of its own, and all run at once. Two jobs scrape every sidecar.
 
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::Signal;
 
 use crate::monitoring::dashboards::RULES;
+use test_support::go_client::go_app;
 use test_support::python_client::python;
 use test_support::{
     Checker, LONG, Mode, Port, Process, Prometheus, Proxy, Replica, ReplicaOptions, Servers, eventually, wait_until,
@@ -41,11 +43,15 @@ struct Site<'a> {
 impl Site<'_> {
     /// Starts a pod whose task has this name and one of the behaviours in `monitored_job.py`.
     fn start(&self, index: usize, work: &str, behaviour: &str) -> Pod {
+        let mut command = python();
+        command.args(["tests/programs/python-client/monitored_job.py", work, behaviour, &LIMIT.to_string()]);
+        self.start_app(index, command)
+    }
+
+    fn start_app(&self, index: usize, mut command: Command) -> Pod {
         let options = ReplicaOptions::new(self.lock, &format!("app-{index}"), &self.nodes);
         let sidecar = options.args(["--node-timeout", "1s"]).port(&self.ports[index]).start();
 
-        let mut command = python();
-        command.args(["tests/programs/python-client/monitored_job.py", work, behaviour, &LIMIT.to_string()]);
         command.env("REDLEADER_URL", format!("http://{}", sidecar.address()));
         Pod { sidecar, app: Process::start(self.lock, command) }
     }
@@ -114,6 +120,12 @@ impl Site<'_> {
 
 fn a_task_hangs(site: &Site<'_>) {
     let _pod = site.start_leader("hangs");
+    assert_eq!(site.wait_for_alert(), Some(1.0));
+}
+
+fn a_go_task_hangs(site: &Site<'_>) {
+    let pod = site.start_app(0, go_app("hangs"));
+    site.wait_for_work(&pod, "relay");
     assert_eq!(site.wait_for_alert(), Some(1.0));
 }
 
@@ -219,10 +231,11 @@ fn start_prometheus(ports: &[Arc<Port>]) -> Prometheus {
 }
 
 #[test]
-#[ignore = "needs prometheus, python-libraries"]
+#[ignore = "needs go, prometheus, python-libraries"]
 fn the_alert_fires_for_stalled_work_and_is_silent_otherwise() {
-    let cases: [(&str, Case); 7] = [
+    let cases: [(&str, Case); 8] = [
         ("hang", a_task_hangs),
+        ("go-hang", a_go_task_hangs),
         ("exceptions", a_task_always_raises),
         ("freeze", a_process_is_frozen),
         ("handover", the_leader_hands_over),

@@ -39,13 +39,26 @@ const MUTANT_TRIES: usize = 3;
 #[test]
 #[ignore = "needs python-libraries"]
 fn replicas_never_work_at_once_under_random_faults() {
+    play_random_faults("Python", Program::worker);
+}
+
+#[test]
+#[ignore = "needs go"]
+fn go_replicas_never_work_at_once_under_the_same_faults() {
+    play_random_faults("Go", Program::go_worker);
+}
+
+/// Returns the app that has these jobs and flags.
+type Worker = fn(&str, &str) -> Program;
+
+fn play_random_faults(language: &str, worker: Worker) {
     let mut rng = Rng::seeded("python_client::faults");
     let schedules = deal_faults(&mut rng, scale().pick(5, 10), scale().pick([1, 1], [16, 12]));
 
     let outcomes = scope(|scope| {
         let threads = Vec::from_iter(schedules.iter().enumerate().map(|(number, schedule)| {
-            let thread = Builder::new().name(format!("python_client::faults, world {number}"));
-            thread.spawn_scoped(scope, || schedule.play()).unwrap()
+            let thread = Builder::new().name(format!("faults of the {language} client, world {number}"));
+            thread.spawn_scoped(scope, move || schedule.play(worker)).unwrap()
         }));
         Vec::from_iter(threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))))
     });
@@ -56,7 +69,7 @@ fn replicas_never_work_at_once_under_random_faults() {
     let executions: usize = outcomes.iter().map(|outcome| outcome.executions).sum();
     let frozen: usize = outcomes.iter().map(|outcome| outcome.frozen_overlaps).sum();
     figure(
-        "the Python client under random faults",
+        &format!("the {language} client under random faults"),
         &format!("{faults}; of {executions} executions, only {frozen} of frozen apps overlap"),
     );
 }
@@ -173,10 +186,10 @@ impl Schedule {
         }
     }
 
-    fn play(&self) -> Outcome {
+    fn play(&self, worker: Worker) -> Outcome {
         let mut rng = Rng::new(self.seed);
         let flags = format!("--seed={} --stalls-after=60", self.seed);
-        let mut world = World::of(binary(), self.finish_timeout, Program::worker(self.jobs, &flags));
+        let mut world = World::of(binary(), self.finish_timeout, worker(self.jobs, &flags));
 
         let mut leader = world.wait_for_work();
         for (fault, moment) in &self.faults {

@@ -4,12 +4,10 @@
 //	peer contend  [flags] NAME ADDR…   lock, hold for -hold and unlock, until stdin ends or -locks times; with
 //	                                   -counter, count the holders on that server and read the key on all nodes
 //	peer wait     [flags] NAME ADDR…   wait in Lock with unlimited tries, then unlock
-//	peer tasks    [flags] NAME ADDR…   until stdin ends, run tasks of -hold each under the lock, extending it
-//	                                   every -extend (tasks.go)
 //	peer side     [flags] NAME ADDR…   one side of `make bench`, which serves requests from stdin (side.go)
 //	peer crowd    [flags] NAME ADDR…   -count contenders that lock for -hold each, for `make bench` (crowd.go)
 //
-// The first four modes print one JSON object per line. Times are on CLOCK_BOOTTIME, so tests can compare them with
+// The first three modes print one JSON object per line. Times are on CLOCK_BOOTTIME, so tests can compare them with
 // redleader's.
 package main
 
@@ -47,7 +45,7 @@ type settings struct {
 
 func main() {
 	modes := map[string]func(context.Context, settings) error{
-		"hold": hold, "contend": contend, "wait": wait, "tasks": tasks, "side": side, "crowd": crowd,
+		"hold": hold, "contend": contend, "wait": wait, "side": side, "crowd": crowd,
 	}
 	if len(os.Args) < 2 || modes[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: peer hold|contend|wait|tasks|side|crowd [flags] NAME ADDR...")

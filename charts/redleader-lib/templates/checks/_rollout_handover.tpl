@@ -4,7 +4,7 @@
 {{- define "redleader.internal.checkHandover" -}}
   {{- if include "redleader.internal.handsOver" . -}}
     {{- with include "redleader.internal.handoverObstacle" . -}}
-      {{- fail (print "rolloutHandover " .) -}}
+      {{- fail (print (ternary "rolloutHandover " "gated sets rolloutHandover, which " (empty $.Values.gated)) .) -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}

@@ -26,6 +26,11 @@
   resources: [pods/status]
   verbs: [patch]
   {{- end }}
+  {{- if include "redleader.internal.staysReady" . }}
+- apiGroups: [""]
+  resources: [services]
+  verbs: [list]
+  {{- end }}
   {{- with .Values.publish.lease }}
     {{- include "redleader.internal.leaseRules" (list . "get" "patch") }}
 # Needed to find the pod's Deployment, which owns the Lease so that both are deleted together.

@@ -92,6 +92,9 @@ livenessProbe:
 
   {{- if include "redleader.internal.routesToLeader" . }}
     {{- $path := ternary "/routez" "/readyz" (empty (include "redleader.internal.isGated" .)) }}
+    {{- if include "redleader.internal.staysReady" . }}
+      {{- $path = quote "/readyz?stayReady" }}
+    {{- end }}
 # Probes every second and fails at once, so that a former leader stops receiving requests quickly.
 readinessProbe:
   httpGet: {path: {{ $path }}, port: redleader}

@@ -8,6 +8,9 @@
   {{- if include "redleader.internal.publishesCondition" . }}
 - {name: REDLEADER_KUBE_CONDITION, value: "on"}
   {{- end }}
+  {{- if include "redleader.internal.staysReady" . }}
+- {name: REDLEADER_KUBE_STAY_READY, value: "on"}
+  {{- end }}
   {{- with .Values.publish.lease }}
 - {name: REDLEADER_KUBE_LEASE, value: {{ . | quote }}}
   {{- end }}

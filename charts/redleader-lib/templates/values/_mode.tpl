@@ -21,6 +21,41 @@ mode.
   {{- end -}}
 {{- end -}}
 
+{{/* Sets the values that `gated` stands for, and rejects those that contradict it. Takes the values. */}}
+{{- define "redleader.internal.applyGated" -}}
+  {{- $contradictions := list -}}
+  {{- if and .mode (ne .mode "readiness") -}}
+    {{- $contradictions = append $contradictions (print "mode=" .mode) -}}
+  {{- end -}}
+  {{- range $name, $value := dict "publish.label" .publish.label "rolloutHandover" .rolloutHandover -}}
+    {{- if eq (toString $value) "false" -}}
+      {{- $contradictions = append $contradictions (print $name "=false") -}}
+    {{- end -}}
+  {{- end -}}
+  {{- with $contradictions -}}
+    {{- fail (print "gated sets mode readiness, publish.label and rolloutHandover: remove " (join " and " .)
+      ", or remove gated and set those values one by one") -}}
+  {{- end -}}
+
+  {{- $_ := set . "mode" "readiness" -}}
+  {{- $_ := set . "rolloutHandover" true -}}
+  {{- $_ := set .publish "label" true -}}
+  {{- /* A namespace admin cannot grant the condition's RBAC permission, and turns it off. */ -}}
+  {{- if kindIs "invalid" .publish.condition -}}
+    {{- $_ := set .publish "condition" true -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* True if a former leader may stay Ready until its successor is. The sidecar first checks the Services. */}}
+{{- define "redleader.internal.staysReady" -}}
+  {{- if .Values.gated -}}
+    {{- $proxied := include "redleader.internal.proxiedPorts" . | fromJsonArray -}}
+    {{- if and $proxied (eq (len $proxied) (include "redleader.internal.ports" . | fromJsonArray | len)) -}}
+      true
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+
 {{/* True in the modes that keep standbys out of the Service by their readiness. */}}
 {{- define "redleader.internal.isGated" -}}
   {{- if has (include "redleader.internal.mode" .) (list "readiness" "gate") -}}

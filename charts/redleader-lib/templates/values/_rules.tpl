@@ -120,11 +120,12 @@ rules:
 - {map: true, needs: [name], values: ["extraEnv[]", "app.env[]", "httpRoute.parentRefs[]"]}
 - {form: label, values: [commonLabels.*, serviceAccount.labels.*, replicasService.labels.*]}
 - form: switch
-  values: [openshift, rolloutHandover, wrap.enabled, wrap.exitOnFailure, proxy.enabled, appReady.detect,
+  values: [openshift, gated, rolloutHandover, wrap.enabled, wrap.exitOnFailure, proxy.enabled, appReady.detect,
     app.serviceAccountToken, redis.tls.enabled, redis.tls.clientCertificate, nodes.enabled, lease.enabled, pdb.enabled,
     publish.label, publish.condition, publish.events, publish.deletionCost, rbac.create, serviceAccount.create,
     allReplicasStopped, ingress.enabled, httpRoute.enabled, admissionPolicy.enabled, proxy.checkIstioPolicies]
-  variables: [ALLOW_UNSEEN_FAILOVER, EXIT_ON_FAILURE, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST]
+  variables: [ALLOW_UNSEEN_FAILOVER, EXIT_ON_FAILURE, KUBE_LABEL, KUBE_CONDITION, KUBE_EVENTS, KUBE_DELETION_COST,
+    KUBE_STAY_READY]
 - {form: switch, values: [redis.allowReplicatedNode], variables: [ALLOW_REPLICATED_NODE]}
 - form: notSwitch
   values: [lease.name, publish.lease, redis.username, redis.existingSecret, redis.tls.existingSecret,

@@ -2,17 +2,17 @@
 
 use crate::program::commands::doctor::finding::{Finding, Problem};
 use crate::program::commands::observe::Holder;
-use crate::program::http::ReplicaFault;
+use crate::program::http::{Faults, ReplicaFault};
 use crate::program::proxy::Settings;
 use crate::program::proxy::greeting::{self, PeerError};
 use crate::replica::app_fault::AppFault;
 
-/// Reports the faults of the leader's app and of the other `replicas`, and checks the ports in `settings`.
+/// Reports the faults of the leader's app and of the other replicas, and checks the ports in `settings`.
 pub(super) async fn check(
     settings: Option<&Settings>,
     lock: &str,
     holder: Option<&Holder>,
-    replicas: Vec<ReplicaFault>,
+    faults: Faults,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut of_peer_port = None;
@@ -24,7 +24,7 @@ pub(super) async fn check(
         }
     }
 
-    for ReplicaFault { identity, fault } in replicas {
+    for ReplicaFault { identity, fault } in faults.replicas {
         match holder {
             Some(holder) if holder.owner.identity() != Some(&identity) => {
                 findings.push(finding(Problem::StandbyApp, &format!("the standby {identity}"), &fault));
@@ -33,6 +33,10 @@ pub(super) async fn check(
             Some(holder) => findings.push(of_leader(Problem::App, holder, &fault)),
             None => findings.push(finding(Problem::App, &identity, &fault)),
         }
+    }
+
+    for name in faults.stalled_work {
+        findings.push(Finding::of_all(Problem::StalledWork, format!("the work {name} has stalled on the leader")));
     }
     findings
 }

@@ -202,6 +202,10 @@ problems! {
     StandbyApp "standby-app" Warning
         "a failover to that replica may fail"
         "read the app's log on that replica, with `kubectl logs --previous` if its container has restarted";
+    /// The leader's named work makes no progress.
+    StalledWork "stalled-work" Warning
+        "no other replica does this work"
+        "read the app's log on the leader, and follow docs/runbooks/RedleaderWorkStalled.md";
     /// The Kubernetes API is unavailable.
     Kubernetes "kubernetes" Warning
         "leadership works, but is not published in Kubernetes"

@@ -245,8 +245,8 @@ fn work_row(work: &WorkStatus) -> String {
     let in_seconds = |time: Duration| if time.as_secs() < 600 { seconds(time) } else { rounded(time) };
     let (class, state) = match work.silence {
         None => ("faint", "standby"),
-        Some(silence) if silence > work.stalls_after && work.is_running => ("bad", "stalled"),
-        Some(silence) if silence > work.stalls_after => ("bad", "stalled, not running"),
+        Some(_) if work.is_stalled() && work.is_running => ("bad", "stalled"),
+        Some(_) if work.is_stalled() => ("bad", "stalled, not running"),
         Some(_) if work.is_running => ("good", "running"),
         Some(_) => ("faint", "not running"),
     };

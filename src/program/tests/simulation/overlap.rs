@@ -7,16 +7,19 @@ use super::fault::Fault;
 use super::limit::Limit;
 use super::past::{Past, Scene};
 use super::pod::PodFacts;
-use super::setup::Mode;
+use super::setup::{Mode, Services};
 use super::verdict::{Property, Violation};
 use crate::clock::Moment;
+use crate::program::kubernetes::stay_ready::machine::STAY_LIMIT;
 
 /// The longest time for which two pods may get new connections.
 const MAX_OVERLAP: Duration = seconds(3);
 
 /// Checks the Service of a leader. `changed_at` is the last change of the faults.
 pub(super) fn check(scene: Scene<'_>, changed_at: Moment) -> Result<Vec<Limit>, Violation> {
-    if scene.now.since(scene.term.exclusive_at.max(changed_at)) <= MAX_OVERLAP {
+    // A former leader that stays Ready forwards the requests, so its app gets none.
+    let stay = if scene.setup.stay_ready == Some(Services::Proxied) { STAY_LIMIT } else { Duration::ZERO };
+    if scene.now.since(scene.term.exclusive_at.max(changed_at)) <= stay + MAX_OVERLAP {
         return Ok(Vec::new());
     }
 

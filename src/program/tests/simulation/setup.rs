@@ -29,6 +29,14 @@ pub(super) enum Backend {
     Lease,
 }
 
+/// The Services of a pod with `--kube-stay-ready`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Services {
+    Proxied,
+    /// One of them bypasses the proxy.
+    Bypassing,
+}
+
 /// The subject of `--app-ready`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Check {
@@ -53,6 +61,8 @@ pub(super) struct Setup {
     pub(super) adds_condition: bool,
     /// The value `rolloutHandover`, which has an effect only in a gated mode on Redis nodes.
     pub(super) adds_revision: bool,
+    /// The Services that the leader lists, if it has `--kube-stay-ready`.
+    pub(super) stay_ready: Option<Services>,
     /// The last replica has a Kubernetes node of its own, and the others share one.
     pub(super) replicas: usize,
     /// True if each replica has a lower priority than the one before it.
@@ -72,14 +82,19 @@ impl Setup {
         has_selector: true,
         adds_condition: false,
         adds_revision: false,
+        stay_ready: None,
         replicas: 2,
         has_priorities: false,
         app_grace: USUAL_GRACE,
         app_start: USUAL_START,
     };
 
-    /// Returns every combination of mode, backend, check, probes and selector. Mode `readiness` publishes the
-    /// condition, as in the README.
+    /// The value `gated`.
+    pub(super) const GATED: Self =
+        Self { mode: Mode::Readiness, adds_condition: true, stay_ready: Some(Services::Proxied), ..Self::USUAL };
+
+    /// Returns every combination of mode, backend, check, probes and selector, and the variants of `gated`. Mode
+    /// `readiness` publishes the condition.
     pub(super) fn all() -> Vec<Self> {
         let mut all = vec![Self::USUAL];
         let modes = [Mode::Label, Mode::Readiness, Mode::PlainReadiness, Mode::Gate];
@@ -90,7 +105,12 @@ impl Setup {
             ..setup
         });
         all = vary(&all, [true, false], |setup, has_probes| Self { has_probes, ..setup });
-        vary(&all, [true, false], |setup, has_selector| Self { has_selector, ..setup })
+        all = vary(&all, [true, false], |setup, has_selector| Self { has_selector, ..setup });
+
+        all.extend([Check::Off, Check::App].map(|check| Self { check, ..Self::GATED }));
+        all.push(Self { adds_condition: false, ..Self::GATED });
+        all.push(Self { stay_ready: Some(Services::Bypassing), ..Self::GATED });
+        all
     }
 
     /// Returns true if detection reads the pod's status.

@@ -9,7 +9,7 @@ use super::pod::PodFacts;
 use super::pod_object::PodObject;
 use super::predecessors::Predecessors;
 use super::publisher::{Publisher, REQUEST_TIMEOUT};
-use super::setup::{APP_PORT, Mode, Setup};
+use super::setup::{APP_PORT, Mode, Services, Setup};
 use crate::api_server::failure::Failure;
 use crate::backend::redis::node::subscription::listing::Listing;
 use crate::clock::Moment;
@@ -29,6 +29,7 @@ use crate::program::kubernetes::AppContainer;
 use crate::program::kubernetes::last_reply::LastReply;
 use crate::program::kubernetes::membership_tracker::{Answers, MembershipTracker};
 use crate::program::kubernetes::pod::Pod;
+use crate::program::kubernetes::stay_ready::machine::{Facts, Machine};
 use crate::program::planned_handover::plan::{Announcement, Plan, Step};
 use crate::replica::app_findings::AppFindings;
 use crate::replica::replica_info::ReplicaInfo;
@@ -75,6 +76,7 @@ pub(super) struct Sidecar {
     get_fails_at: Option<Moment>,
     findings: AppFindings,
     pub(super) plan: Plan,
+    stay_ready: Machine,
 }
 
 impl Sidecar {
@@ -108,6 +110,7 @@ impl Sidecar {
             get_fails_at: None,
             findings: AppFindings::default(),
             plan: Plan::new(config.planned_handover),
+            stay_ready: Machine::default(),
             ready,
         }
     }
@@ -127,7 +130,7 @@ impl Sidecar {
     pub(super) fn passes_probe(&self, now: Moment) -> bool {
         let has_started = self.election.leadership.quorum_seen.is_some() && !self.awaits_app;
         let is_routable_standby = self.setup.mode == Mode::Label && has_started && !self.publisher.may_be_labelled;
-        self.token(now).is_some() || is_routable_standby
+        self.stay_ready.passes_probe(self.token(now).is_some(), now) || is_routable_standby
     }
 
     /// Returns the row that a leader gets in its listing.
@@ -171,7 +174,7 @@ impl Sidecar {
     pub(super) fn plan_handover(&mut self, request: Request, now: Moment) {
         let announcement = self.token(now).map(|token| self.plan.announce(token, self.findings.is_failing(), now));
         match announcement {
-            None | Some(Announcement::Needless) => self.election.send(&request, now),
+            None | Some(Announcement::Needless) => self.step_down(&request, now),
             Some(Announcement::First { .. } | Announcement::Repeated) => self.plan.defer(request),
         }
     }
@@ -179,6 +182,27 @@ impl Sidecar {
     pub(super) fn continue_handover(&mut self, now: Moment) {
         let step = self.plan.advance(self.token(now), self.findings.is_failing(), now);
         if let Step::Proceed { request: Some(request), .. } = step {
+            self.step_down(&request, now);
+        }
+        self.advance_stay(now);
+    }
+
+    /// Lists the Services, which takes no time here, and sends a request that ends the leadership.
+    fn step_down(&mut self, request: &Request, now: Moment) {
+        if let Some(token) = self.token(now)
+            && self.setup.stay_ready == Some(Services::Proxied)
+            && self.election.reaches_api
+        {
+            self.stay_ready.permit(token, now);
+        }
+
+        self.election.send(request, now);
+        self.advance_stay(now);
+    }
+
+    fn advance_stay(&mut self, now: Moment) {
+        let is_marked = self.watched.as_ref().is_some_and(|watched| watched.object.status.is_displaced);
+        if let Some(request) = self.stay_ready.advance(Facts::of(&self.election.leadership, is_marked, now)) {
             self.election.send(&request, now);
         }
     }
@@ -215,8 +239,12 @@ impl Sidecar {
         self.findings.checks = self.health.findings(replica);
 
         for action in actions {
-            if let Action::Request(request) = action {
-                self.election.send(&request, now);
+            match action {
+                Action::Request(request @ (Request::Resign { .. } | Request::Health(false))) => {
+                    self.step_down(&request, now)
+                }
+                Action::Request(request) => self.election.send(&request, now),
+                Action::Log(_) | Action::StopCommand { .. } => {}
             }
         }
     }
@@ -289,7 +317,7 @@ impl Sidecar {
         if handover.trigger.is_planned() {
             self.plan_handover(request, now);
         } else {
-            self.election.send(&request, now);
+            self.step_down(&request, now);
         }
         Some(handover)
     }

@@ -13,7 +13,8 @@ use super::limit::Limit;
 use super::random;
 use super::replica::Shutdown;
 use super::scenario::{Outcome, Scenario, recover, warm_up};
-use super::setup::{Backend, Check, Mode, Setup};
+use super::setup::{Backend, Check, Mode, Services, Setup};
+use super::trace::TICK;
 use super::verdict::{Property, Verdict, ensure};
 use super::world::World;
 use crate::clock;
@@ -184,6 +185,40 @@ fn the_checker_allows_30_unreachable_handovers_in_an_hour_and_no_more() {
 
     hand_over_every(120).unwrap();
     assert_eq!(hand_over_every(119).unwrap_err().property, Property::HandoverRate);
+}
+
+/// Makes a leader with this fault resign, and returns the least and the greatest number of endpoints until it has left.
+#[track_caller]
+fn endpoints_at_resign(setup: Setup, fault: Option<Fault>) -> (usize, usize) {
+    let mut counts = Vec::new();
+    let outcome = Outcome::of(setup, &setup.config(), 0, |world| {
+        let leader = warm_up(world)?;
+        if let Some(fault) = fault {
+            world.set_fault(leader, fault, true);
+        }
+        world.run(TICK)?;
+
+        world.request_resign(leader, None);
+        for _ in 0..10_000 / TICK.as_millis() {
+            world.run(TICK)?;
+            counts.push(world.replicas.iter().filter(|replica| replica.pod.object.is_endpoint(setup)).count());
+        }
+        recover(world)
+    });
+
+    assert!(outcome.verdict.is_ok() && counts.last() == Some(&1), "{}", outcome.text());
+    (*counts.iter().min().unwrap(), *counts.iter().max().unwrap())
+}
+
+#[test]
+fn a_gated_leader_stays_ready_only_if_it_can_list_services_that_all_lead_to_the_proxy() {
+    assert_eq!(endpoints_at_resign(Setup::GATED, None).0, 1);
+    assert_eq!(endpoints_at_resign(Setup { adds_condition: false, ..Setup::GATED }, None), (1, 2));
+
+    assert_eq!(endpoints_at_resign(Setup::GATED, Some(Fault::PodLosesApi)), (0, 1));
+    for stay_ready in [None, Some(Services::Bypassing)] {
+        assert_eq!(endpoints_at_resign(Setup { stay_ready, ..Setup::GATED }, None), (0, 1));
+    }
 }
 
 /// The replicas of `play_with_priorities`, by priority.

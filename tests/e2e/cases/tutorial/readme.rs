@@ -12,7 +12,6 @@ use crate::cluster::Cluster;
 use crate::pod;
 use crate::release::{LONG, Release};
 use crate::witness::Witness;
-use test_support::markdown::code_block;
 use test_support::tutorial::Step;
 use test_support::{eventually, figure, stays_true, wait_until};
 
@@ -61,16 +60,16 @@ pub fn default_install(cluster: &Cluster) {
 pub fn gated_install(cluster: &Cluster) {
     let mut shell = Shell::new(cluster, "readme");
     let witness = Witness::start(cluster, "readme", "redleader");
-    let saved = shell.directory.write("gated.yaml", &code_block("README.md", "Gate pods on readiness", "yaml"));
+    assert!(README.contains("`--set gated=true`"));
 
     // The README tells the reader to add a flag to its install, and the guide spells out the result.
     let [install, _] = readme_steps(README, VERSION);
-    let gated = format!("{} --values gated.yaml\n", install.commands.trim_end());
+    let gated = format!("{} --set gated=true\n", install.commands.trim_end());
     let guide = section_of(MODES_GUIDE, "Installing gated pods");
     assert_eq!(Step::all(guide)[0].commands, gated, "the guide's install is the README's with the gated values");
 
     let own = create_service(&shell.release, "own", &json!({}), &json!("app"));
-    for step in Step::all(&guide.replace("gated.yaml", &saved.to_string_lossy())) {
+    for step in Step::all(guide) {
         shell.run(&step);
     }
     shell.wait_until_only_the_leader_is_ready();

@@ -15,8 +15,10 @@ use test_support::wait::{eventually, stays_true};
 
 pub const LABEL: &str = "mode=label";
 pub const READINESS: &str = "mode=readiness,publish.label=true";
-/// The values in the README's `gated.yaml`.
+/// The four values that `gated` sets, with which two pods are never Ready together.
 pub const GATED: &str = "mode=readiness,publish.label=true,publish.condition=true,rolloutHandover=true";
+/// The gated install of the README.
+pub const STAYS_READY: &str = "gated=true";
 pub const NO_POLICY: &str = "admissionPolicy.enabled=false";
 pub const GATE: &str = "mode=gate";
 pub const LEASE: &str = "lease.enabled=true";

@@ -29,7 +29,7 @@ pub struct Span {
 
 /// Asserts that no two tasks have overlapped, and returns the milliseconds between consecutive ones.
 #[track_caller]
-pub fn assert_exclusive(mut spans: Vec<Span>) -> Vec<u64> {
+fn assert_exclusive(mut spans: Vec<Span>) -> Vec<u64> {
     spans.sort_by_key(|span| span.began);
     let gap = |pair: &[Span]| {
         let gap = pair[0].ended.and_then(|ended| pair[1].began.checked_sub(ended));
@@ -135,6 +135,27 @@ pub fn withdraw_their_promise(sample: fn(Units) -> Project) {
         assert_exclusive([leader.spans(), standby.spans()].concat());
         leader = standby;
     }
+}
+
+pub fn keep_their_promise_by_default(sample: fn(Units) -> Project) {
+    // This is the 4 s of the last request, less the time between two requests and the timeout of one.
+    const PROMISED_MS: u64 = 2750;
+    let project = sample(Units::OrdinaryTask);
+    let nodes = Servers::start(1);
+    let leader = Pod::start(&project, &nodes, "a", &[]);
+    leader.sidecar.wait_elected(1, TIMEOUT);
+    let standby = Pod::start(&project, &nodes, "b", &[]);
+    standby.sidecar.wait_for_holder(&leader.sidecar, TIMEOUT);
+    leader.wait_for_young_task();
+
+    let began = boot_ms();
+    assert_eq!(leader.sidecar.command(&["resign", "--for", "1h"]).code, 0);
+    let waited = standby.sidecar.wait_elected(1, TIMEOUT).at() - began;
+    assert!(waited >= PROMISED_MS, "the successor has waited only {waited} ms");
+    assert!(leader.sidecar.logged("no task is awaited any more").is_empty());
+
+    standby.wait_for_young_task();
+    assert_exclusive([leader.spans(), standby.spans()].concat());
 }
 
 pub fn outlast_pauses_and_end_at_sigterm(sample: fn(Units) -> Project) {

@@ -18,6 +18,7 @@ pub fn insert(file: &str, sample: &str) -> String {
     let entry_point = sample.lines().find(is_entry_point).expect("an entry point");
     sample
         .replace("longTask)", "shortTask)")
+        .replace(", longTask,", ", shortTask,")
         .replace(", long_task,", ", short_task,")
         .replace(entry_point, &format!("{task}\n{entry_point}"))
 }

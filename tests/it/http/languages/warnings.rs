@@ -21,13 +21,13 @@ pub fn warn_once(projects: &[Project]) {
             if project.reads_file { project.start_with("LEADERSHIP_FILE", file) } else { project.start(address) }
         };
         assert_warns_once(&start(&closed.address(), &format!("{file}.missing")), "no redleader sidecar");
-        assert_warns_once(&start(&short_ttl.address(), &file), "Raise the sidecar's TTL to at least");
+        assert_warns_once(&start(&short_ttl.address(), &file), "raise the sidecar's ttl to at least");
     }
 }
 
 #[track_caller]
 fn assert_warns_once(app: &App, text: &str) {
-    let count = || app.process.stderr().iter().filter(|line| line.text.contains(text)).count();
+    let count = || app.process.stderr().iter().filter(|line| line.text.to_lowercase().contains(text)).count();
     app.wait(&format!("the app logs {text:?}"), || (count() > 0).then_some(()));
 
     stays_true("further checks log nothing", Duration::from_secs(1), || count() == 1);

@@ -1,10 +1,11 @@
-//! A Python process of a pod, and the work that it has logged over its restarts.
+//! A process of a pod, and the work that it has logged over its restarts.
 
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 
 use test_support::executions::{self, Execution};
+use test_support::go_client::go_app;
 use test_support::python_client::{kill_workers, python};
 use test_support::{LONG, Process, repository};
 
@@ -21,7 +22,7 @@ pub struct Program {
 impl Program {
     /// Returns `worker.py` with these jobs and flags, on the current client.
     pub fn worker(jobs: &str, flags: &str) -> Self {
-        let names = jobs.split(' ').map(|job| job.trim_end_matches(":fast").to_owned()).collect();
+        let names = names_of(jobs).map(str::to_owned).collect();
         let arguments = format!("{jobs} {flags}");
         let command = Arc::new(move || {
             let mut command = python();
@@ -29,6 +30,17 @@ impl Program {
             command
         });
         Self { names, command }
+    }
+
+    /// Returns the Go app's counterpart of [`Self::worker`].
+    pub fn go_worker(jobs: &str, flags: &str) -> Self {
+        Self::go(&format!("worker {flags} {jobs}"), names_of(jobs))
+    }
+
+    /// Returns the Go app with these arguments, and the names of its work.
+    pub fn go<'a>(arguments: &str, names: impl IntoIterator<Item = &'a str>) -> Self {
+        let arguments = arguments.to_owned();
+        Self { names: names.into_iter().map(str::to_owned).collect(), command: Arc::new(move || go_app(&arguments)) }
     }
 
     /// Replaces the installed client with the package in a directory.
@@ -43,6 +55,10 @@ impl Program {
         });
         Self { names: self.names, command }
     }
+}
+
+fn names_of(jobs: &str) -> impl Iterator<Item = &str> {
+    jobs.split(' ').map(|job| job.trim_end_matches(":fast"))
 }
 
 pub struct App {

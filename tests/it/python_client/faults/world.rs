@@ -1,4 +1,4 @@
-//! Two pods with a sidecar and Python apps, on Redis nodes of their own, with the default timers of the election.
+//! Two pods with a sidecar and apps, on Redis nodes of their own, with the default timers of the election.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -164,6 +164,19 @@ fn a_withdrawal_leaves_a_shorter_ordinary_promise_and_the_handover_delay() {
 }
 
 #[test]
+fn a_skipped_handover_delay_leaves_the_promises() {
+    for id in [None, Some(1)] {
+        let (mut harness, token) = resigned_with(&[(200, id)], ms(400));
+        harness.request(&Request::SkipHandoverDelay(token));
+        assert_released_after(&mut harness, 200);
+    }
+
+    let (mut harness, token) = resigned_with(&[], ms(400));
+    harness.request(&Request::SkipHandoverDelay(token - 1));
+    assert_released_after(&mut harness, 400);
+}
+
+#[test]
 fn a_promise_beyond_the_limit_is_kept_as_an_ordinary_one() {
     let ids = 0..=MAX_WITHDRAWABLE as u64;
     let promises: Vec<_> = ids.clone().map(|id| (400, Some(id))).collect();

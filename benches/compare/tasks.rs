@@ -1,5 +1,5 @@
-//! The handover of a Python task and the CPU time of an idle pod, alongside the last release and a PostgreSQL advisory
-//! lock.
+//! The handover of a Go or Python task and the CPU time of an idle pod, alongside the last release, a PostgreSQL
+//! advisory lock and a go-redsync mutex.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -12,6 +12,7 @@ use crate::page::Text;
 use crate::process::threads_busy_ms;
 use crate::release::{binaries, not_measured};
 use test_support::executions::{self, Execution, overlapping};
+use test_support::go_client::go_app;
 use test_support::python_client::{installed, python};
 use test_support::wait::wall_micros;
 use test_support::{
@@ -19,7 +20,7 @@ use test_support::{
     eventually, let_time_pass, repository, scale,
 };
 
-const TITLE: &str = "Handover of a Python task";
+const TITLE: &str = "Handover of a task";
 const OPTIONS: &str = r#"{"fast_handover": true, "stalls_after": 600}"#;
 /// The forms of a task in `idle.py`.
 const FORMS: [&str; 2] = ["thread", "coroutine"];
@@ -39,7 +40,7 @@ struct Sidecar {
 
 struct Pod {
     app: Process,
-    /// The app of the advisory lock has none.
+    /// The apps of the advisory lock and of go-redsync have none.
     sidecar: Option<Sidecar>,
 }
 
@@ -58,11 +59,18 @@ pub fn measure() -> Text {
 
     let servers = Servers::of(Flavour::Redis70, 3);
     let database = Postgres::start();
-    let mut ours = FORMS.map(|form| Contender::with_sidecars(&this, form, &servers));
-    let mut released = FORMS.map(|form| Contender::with_sidecars(&last, form, &servers));
-    let mut advisory = Contender::with_advisory_lock(&database);
+    let mut ours = FORMS.map(|form| Contender::in_python(&this, form, &servers));
+    let mut released = FORMS.map(|form| Contender::in_python(&last, form, &servers));
+    let mut go = Contender::with_sidecars(&this, "Go", &servers, || go_app("idle"));
+    let mut advisory = Contender::without_sidecars("PostgreSQL advisory lock", || {
+        idle_program("advisory-lock", &database.connection())
+    });
+    let mut redsync = Contender::without_sidecars("go-redsync mutex", || {
+        go_app(&format!("redsync-idle {}", servers.addresses().join(" ")))
+    });
 
-    let mut all = Vec::from_iter(ours.iter_mut().chain(&mut released).chain([&mut advisory]));
+    let others = [&mut go, &mut advisory, &mut redsync];
+    let mut all = Vec::from_iter(ours.iter_mut().chain(&mut released).chain(others));
     for _ in 0..scale().pick(21, 101) {
         let_time_pass("a cooldown can begin as late as the end of a task's promise", Duration::from_secs(3));
         all.iter_mut().for_each(|contender| contender.hand_over());
@@ -72,16 +80,19 @@ pub fn measure() -> Text {
 
     let [thread, coroutine] = ours.each_ref().map(|contender| contender.handovers.median());
     let headline = format!(
-        "After `resign`, the successor's thread works in {thread} ms and its coroutine in {coroutine} ms \
-         (advisory lock: {} ms; last release: {} ms). A rollout takes longer: see docs/reference/performance.md.",
+        "After `resign`, the successor's Go task works in {} ms, a Python thread in {thread} ms and a coroutine in \
+         {coroutine} ms (advisory lock: {} ms; go-redsync: {} ms). A rollout takes longer: see \
+         docs/reference/performance.md.",
+        go.handovers.median(),
         advisory.handovers.median(),
-        released[0].handovers.median(),
+        redsync.handovers.median(),
     );
     let body = format!(
         "\
 A handover lasts from the request to resign until the successor's task begins, with the default timers.
 The task only waits for its cancellation, and has `fast_handover` and `stalls_after`.
 The holder of the advisory lock unlocks it at a signal, while its successor blocks in `pg_advisory_lock`.
+So does the holder of the go-redsync mutex, while its successor retries with the default delays.
 
 {}
 The CPU time of an idle pod is that of its sidecar and its app, in milliseconds per second.
@@ -132,7 +143,15 @@ impl CpuTime {
 }
 
 impl Contender {
-    fn with_sidecars(version: &Version, form: &str, servers: &Servers) -> Self {
+    fn in_python(version: &Version, form: &str, servers: &Servers) -> Self {
+        Self::with_sidecars(version, form, servers, || {
+            let mut command = idle_program(form, OPTIONS);
+            command.env("PYTHONPATH", &version.client);
+            command
+        })
+    }
+
+    fn with_sidecars(version: &Version, form: &str, servers: &Servers, app: impl Fn() -> Command) -> Self {
         let name = format!("{}, {form}", version.name);
         let lock = format!("{}-{form}", version.name.replace(' ', "-"));
         let pods = ["a", "b"].map(|identity| {
@@ -140,18 +159,16 @@ impl Contender {
             let options = ReplicaOptions::new(&lock, identity, &servers.urls()).binary(version.sidecar.clone());
             let replica = options.args(["--control", &control.address()]).start();
 
-            let mut command = idle_program(form, OPTIONS);
-            command.env("PYTHONPATH", &version.client).env("REDLEADER_URL", format!("http://{}", replica.address()));
+            let mut command = app();
+            command.env("REDLEADER_URL", format!("http://{}", replica.address()));
             Pod { app: Process::start(&name, command), sidecar: Some(Sidecar { replica, control }) }
         });
         Self { name, pods, handovers: Taken::default() }
     }
 
-    fn with_advisory_lock(database: &Postgres) -> Self {
-        let name = "PostgreSQL advisory lock".to_owned();
-        let start = |()| Process::start(&name, idle_program("advisory-lock", &database.connection()));
-        let pods = [(); 2].map(start).map(|app| Pod { app, sidecar: None });
-        Self { name, pods, handovers: Taken::default() }
+    fn without_sidecars(name: &str, app: impl Fn() -> Command) -> Self {
+        let pods = [(); 2].map(|()| Pod { app: Process::start(name, app()), sidecar: None });
+        Self { name: name.to_owned(), pods, handovers: Taken::default() }
     }
 
     fn leader_and_standby(&self) -> [&Pod; 2] {

@@ -1,0 +1,21 @@
+module redleader.dev/tests/programs/go-client
+
+go 1.27.0
+
+replace redleader.invalid/redleader => ../../../clients/go
+
+require (
+	github.com/go-co-op/gocron/v2 v2.23.2
+	github.com/go-redsync/redsync/v4 v4.18.2
+	github.com/redis/go-redis/v9 v9.24.1
+	github.com/robfig/cron/v3 v3.0.1
+	redleader.invalid/redleader v0.0.0
+)
+
+require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/google/uuid v1.6.0 // indirect
+	github.com/jonboulle/clockwork v0.5.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+)
