@@ -122,7 +122,8 @@ fn the_notes_warn_of_a_worker_that_runs_on_every_replica() {
         assert_eq!(notes.contains("several processes"), !is_wrapped, "{notes}");
     }
 
-    for values in [json!({}), json!({"gated": true}), json!({"mode": "all", "proxy": {"enabled": false}})] {
+    for mode in ["label", "readiness", "all"] {
+        let values = json!({"mode": mode, "wrap": {"enabled": false}});
         assert!(notes(&values).contains("runs on every replica"), "{values}");
     }
 }

@@ -10,7 +10,10 @@ const STAYS_READY: [&str; 3] = ["REDLEADER_KUBE_STAY_READY", "/readyz?stayReady"
 
 fn sidecar(chart: &str, more: &[&Value]) -> Result<String, String> {
     let base = json!({"mode": null, "wrap": {"enabled": false}, "proxy": {"enabled": true}});
-    render(chart, &[&[&base], more].concat())
+    let output = render(chart, &[&[&base], more].concat())?;
+
+    // Helm's header has the time.
+    Ok(output.split_once("\nHOOKS:\n").unwrap().1.to_owned())
 }
 
 fn gated(chart: &str, more: &Value) -> Result<String, String> {
@@ -33,7 +36,7 @@ fn without_the_proxy_it_equals_the_four_separate_values() {
 #[test]
 #[ignore = "needs helm"]
 fn a_former_leader_stays_ready_only_with_this_value_and_if_the_proxy_has_every_port() {
-    let unproxied = json!({"app": {"ports": [{"name": "dns", "port": 5353, "protocol": "UDP"}]}});
+    let unproxied = json!({"app": {"ports": [{"name": "dns", "port": 5353, "protocol": "UDP", "proxy": "none"}]}});
     for chart in [MAIN, OWN] {
         for (manifest, stays_ready) in [
             (gated(chart, &json!({})), true),

@@ -114,7 +114,7 @@ pub(super) fn check_stay_ready(
         return;
     }
 
-    if !has_proxy {
+    if !has_proxy && errors.has_none_of(&["--proxy", "--peer-address"]) {
         errors.add(STAY_READY, ValueError::Needs("--proxy"));
     }
     if has_child {

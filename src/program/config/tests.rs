@@ -127,7 +127,7 @@ fn all_errors_are_reported_at_once_without_secrets() {
 #[test]
 fn a_pod_stays_ready_only_as_a_labelled_sidecar_with_the_proxy_on_redis_nodes() {
     let pod = "--kube-stay-ready --pod-name a --pod-namespace n --pod-uid u";
-    let proxy = "--proxy 9080=http://127.0.0.1:8080 --peer-address 10.0.0.1:9798";
+    let proxy = "--proxy http:9080=8080 --peer-address 10.0.0.1:9798";
     assert_eq!(errors(&format!("{VALID} {pod} {proxy} --kube-label")), [""; 0]);
 
     for (words, cause) in [
