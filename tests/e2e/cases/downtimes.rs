@@ -3,11 +3,11 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::events::{self, LABEL, LOST, Mode};
-use super::gated::app::{AS_IN_README, App, GRACE, PROBE};
+use super::events::{self, GATED, LABEL, LOST, Mode};
+use super::gated::app::{AS_IN_README, App, GRACE};
 use super::proxy::handovers::PROXY;
 use super::unreachable::second_node;
-use super::unreachable::shared::{APP_STAYS_DOWN, Leader, STAYS_READY, wait_for_answer};
+use super::unreachable::shared::{APP_STAYS_DOWN, Leader, wait_for_answer};
 use crate::caller::get_within;
 use crate::case::{Case, Stage, in_parallel};
 use crate::clients::{Clients, Requests};
@@ -24,7 +24,6 @@ pub const CASES: &[Case] = &[
         .soak_only(),
 ];
 
-const GATED: Mode = events::GATED.with_values(&[STAYS_READY, PROBE]);
 const RUNS: usize = 3;
 const REPLICAS: usize = 3;
 

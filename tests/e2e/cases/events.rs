@@ -68,12 +68,6 @@ pub struct Mode {
     events_in_ci: &'static [&'static str],
 }
 
-impl Mode {
-    pub const fn with_values(self, values: &'static [&'static str]) -> Self {
-        Self { values, ..self }
-    }
-}
-
 pub const READINESS: Mode = Mode {
     name: "readiness",
     values: &["mode=readiness", "app.port=8080"],

@@ -19,7 +19,11 @@ pub const CASES: &[Case] = &[
         .after_installing(django::install)
         .in_stage(Stage::Idle)
         .soak_only(),
-    Case::new("finish-gated", jobs::in_gated_pods, "the job finishes in a gated pod, and its app then stops at once")
+    Case::new("finish-stay", jobs::with_gated, "it also holds with the value `gated`")
+        .after_installing(django::install)
+        .in_stage(Stage::Idle)
+        .soak_only(),
+    Case::new("finish-gated", jobs::in_gated_pods, "with the four separate values, the app stops right after its job")
         .after_installing(django::install)
         .soak_only(),
     Case::new("finish-ingress", jobs::behind_an_ingress, "only a route to the leader's Service fails during the wait")

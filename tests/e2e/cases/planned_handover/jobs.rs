@@ -8,7 +8,7 @@ use crate::cases::mode_all::django;
 use crate::cases::proxy::gated::{EVENTS, RESIGN};
 use crate::cases::proxy::handovers::{DELETE, Event, PROXY, PROXY_BEHIND_ROUTE, ROLLOUT};
 use crate::cases::proxy::ingress_rollouts::move_ingress;
-use crate::cases::unreachable::shared::GATED;
+use crate::cases::unreachable::shared::{GATED, STAYS_READY};
 use crate::cluster::Cluster;
 use crate::container_logs::ContainerLogs;
 use crate::pod;
@@ -36,6 +36,10 @@ pub fn by_default(cluster: &Cluster) {
 pub fn in_mode_all(cluster: &Cluster) {
     let values = "mode=all,app.lifecycle.preStop.sleep.seconds=5";
     assert_undisturbed(&each_event(Site::install(cluster, "finish-all", &[values])));
+}
+
+pub fn with_gated(cluster: &Cluster) {
+    assert_undisturbed(&each_event(Site::install(cluster, "finish-stay", &[STAYS_READY, PROXY])));
 }
 
 pub fn in_gated_pods(cluster: &Cluster) {
