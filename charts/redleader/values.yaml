@@ -396,7 +396,8 @@ pdb:
 # mode `label` with `proxy.enabled`, and for a wrapped app without a port.
 handoverDelay: ""
 # Time after which redleader kills an app under `wrap.enabled` that has not stopped. It does not limit a sidecar's app,
-# which leads until it exits or `terminationGracePeriodSeconds` ends: see docs/guides/operations.md#apps-that-stop-slowly.
+# which stops after the handover, or without the proxy leads until it exits: see
+# docs/guides/operations.md#apps-that-stop-slowly.
 # With `wrap.enabled`, it defaults to what that period leaves if you set one, and otherwise to 35s: see
 # docs/reference/chart.md#stop-timeout. A sidecar's default is 10s.
 stopTimeout: ""
@@ -536,8 +537,8 @@ podAnnotations: {}
 
 ## Extra containers, volumes and objects
 
-# Extra containers in the replicas' pods. A terminating leader keeps the lock until all of them have stopped, so each must
-# stop at SIGTERM. A helper, such as a log tailer, belongs in `initContainers` with `restartPolicy: Always`.
+# Extra containers in the replicas' pods. Without the proxy, a terminating leader keeps the lock until all of them have
+# stopped, so each must stop at SIGTERM. A helper, such as a log tailer, belongs in `initContainers` with `restartPolicy: Always`.
 extraContainers: []
 # Init containers, which run before redleader starts. One with `restartPolicy: Always` keeps running as a native sidecar,
 # and stops after the lock is released.

@@ -181,6 +181,7 @@ pub(crate) fn documents() -> Vec<PathBuf> {
     let mut all: Vec<PathBuf> = [
         "README.md",
         "ARCHITECTURE.md",
+        "BEHAVIOUR.md",
         "CHANGELOG.md",
         "CONTRIBUTING.md",
         "RELEASING.md",
@@ -192,7 +193,7 @@ pub(crate) fn documents() -> Vec<PathBuf> {
     let charts =
         ["charts/redleader", "charts/redleader-injector", "charts/redleader-lib", "charts/redleader-monitoring"];
     let manual = ["docs", "docs/getting-started", "docs/guides", "docs/concepts", "docs/reference", "docs/runbooks"];
-    let others = ["clients/python", "deploy", "benches", "tests", "examples/apps"];
+    let others = ["clients/go", "clients/python", "deploy", "benches", "tests", "examples/apps"];
     for directory in manual.into_iter().chain(charts).chain(others) {
         let pages = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
         all.extend(pages.filter(|path| path.extension().is_some_and(|of| of == "md") && !path.is_symlink()));

@@ -106,6 +106,8 @@ pub(super) fn check_result(workload: &Workload<'_>, config: &Config, report: &mu
         "unlimited time to start".to_owned()
     };
     let stop = Short(config.target.timing.stop_timeout());
-    report.note(format!("the lock is {lock}; the app has {start}, and {stop} to stop (REDLEADER_STOP_TIMEOUT)"));
+    report.note(format!(
+        "the lock is {lock}; the app has {start}, and {stop} to stop (REDLEADER_STOP_TIMEOUT) unless the lock is lost"
+    ));
     config.warnings.iter().for_each(|warning| report.warn(cli::with_variable_names(warning)));
 }

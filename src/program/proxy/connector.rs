@@ -3,7 +3,7 @@
 //! Apache's `Require local` and many frameworks trust a connection whose two ends have the same address. The source
 //! stays this replica's own address, because far more apps trust a loopback source. The destination becomes an
 //! *alternate address*, which only a listener on all addresses accepts, so a port for localhost stays closed.
-//! SPECIFICATION.md has the rules, under "The app's address".
+//! BEHAVIOUR.md has the rules, under "The app's address".
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV6};

@@ -86,7 +86,7 @@ fn follow_the_tutorial(cluster: &Cluster) {
             assert_eq!(answering, listed.trim(), "the listed pod answers the Service");
             leaders.push(answering);
         }
-        if step.commands.contains("mode=readiness") {
+        if step.commands.contains("gated=true") {
             shell.wait_until_only_the_leader_is_ready();
         }
     }

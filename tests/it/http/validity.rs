@@ -1,13 +1,15 @@
 //! A reported validity delays the release of the lock, and nothing else does (protocol rule 27).
 
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value as Json;
 
+use test_support::markdown::code_block;
 use test_support::{
     Flavour, LONG, Network, Port, Replica, ReplicaOptions, Server, ServerOptions, Servers, TempDir, assert_safe,
-    boot_ms, eventually, let_time_pass,
+    boot_ms, eventually, let_time_pass, run,
 };
 
 pub(super) const TIMERS: [&str; 4] = ["--ttl", "3s", "--node-timeout", "600ms"];
@@ -223,4 +225,30 @@ fn resign_names_the_promise_that_delays_it() {
     leader.valid_until();
     let output = leader.command(&["resign", "--timeout=100ms"]);
     assert!(output.stdout.contains("a client read /leader or /leader/stream without ?for="), "{output:?}");
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn the_readmes_request_tells_the_leader_from_a_standby_only_by_its_fields() {
+    let block = code_block("README.md", "Check for leadership", "console");
+    let (command, shown) = block.strip_prefix("$ ").unwrap().split_once('\n').unwrap();
+    let ask = |replica: &Replica| {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &format!("{} --fail", command.replace("127.0.0.1:9797", &replica.address()))]);
+        run("curl", shell, LONG).stdout
+    };
+
+    let nodes = Servers::start(1);
+    let start = |identity| ReplicaOptions::new(&format!("readme-{}", nodes[0].port()), identity, &nodes.urls()).start();
+    let leader = start("leader");
+    let token = format!(r#""token":{}"#, leader.wait_elected(1, LONG).number("token").unwrap());
+    let standby = start("standby");
+
+    let answer = ask(&leader);
+    let fields = shown.trim().split('…').map(|field| if field.starts_with(r#""token""#) { &token } else { field });
+    assert!(fields.into_iter().all(|field| answer.contains(field)), "{answer}");
+
+    let answer =
+        eventually("the standby shows the token", LONG, || Some(ask(&standby)).filter(|it| it.contains(&token)));
+    assert!(answer.contains(r#""leading":false"#), "{answer}");
 }

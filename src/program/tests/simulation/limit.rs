@@ -72,16 +72,16 @@ impl Limit {
                 ("docs/guides/automatic-handovers.md", "When it keeps the lock")
             }
             Self::NoApiAccess | Self::ResignToSuspect => ("docs/guides/unreachable-leader.md", "Limits"),
-            Self::StandbyWithoutApi | Self::SuspectGoesLast => ("SPECIFICATION.md", "Limits of the Service check"),
+            Self::StandbyWithoutApi | Self::SuspectGoesLast => ("BEHAVIOUR.md", "Limits of the Service check"),
             Self::Terminating => ("docs/reference/metrics.md", "Unready replicas"),
-            Self::ReportGap => ("SPECIFICATION.md", "Reports of an unreachable leader"),
+            Self::ReportGap => ("BEHAVIOUR.md", "Reports of an unreachable leader"),
             Self::OwnProbeOnLease => ("docs/guides/app-failures.md", "Handover to a ready standby"),
             Self::FileCheck | Self::CheckOverrulesPort => ("docs/guides/app-failures.md", "Health check"),
-            Self::OneTurnEach | Self::FailingSuccessor => ("SPECIFICATION.md", "Unfit and suspect replicas"),
+            Self::OneTurnEach | Self::FailingSuccessor => ("BEHAVIOUR.md", "Unfit and suspect replicas"),
             Self::NoCondition | Self::PatchFails | Self::UnseenPredecessor => {
                 ("docs/concepts/failure-modes.md", "Former leader that stays in the Service")
             }
-            Self::RevisionsTakeTurns => ("SPECIFICATION.md", "Handovers in a rollout"),
+            Self::RevisionsTakeTurns => ("BEHAVIOUR.md", "Handovers in a rollout"),
             Self::SkippedRevision => ("docs/guides/unreachable-leader.md", "Rollouts whose pods never become Ready"),
         }
     }

@@ -9,7 +9,7 @@ pub enum Expected {
     WorksWithWarning(&'static str),
     /// Both fail.
     Fails(&'static str),
-    /// Only redleader works. SPECIFICATION.md lists these forms.
+    /// Only redleader works. BEHAVIOUR.md lists these forms.
     Tolerated(&'static str),
     /// Only kubectl works. The same page lists these forms.
     Unsupported(&'static str),
