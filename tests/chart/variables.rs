@@ -56,7 +56,8 @@ const ON_REDIS: &[Setting] = &[
 
 const ON_LEASE: &[Setting] = &[("lease.enabled=true,redis.addresses=null,lease.name=shop", "LEASE", "shop")];
 
-const IN_A_SIDECAR: &[Setting] = &[("wrap.enabled=false,finishTimeout=45s", "FINISH_TIMEOUT", "45s")];
+const IN_A_SIDECAR: &[Setting] =
+    &[("wrap.enabled=false,finishTimeout=45s", "FINISH_TIMEOUT", "45s"), ("gated=true", "KUBE_STAY_READY", "on")];
 
 /// The environment variables that share a rule with values, although no value has their text.
 const WITHOUT_VALUE: &str = "ALLOW_UNSEEN_FAILOVER HANDOVER_BUDGET IDENTITY LIVENESS_CHECK READINESS_CHECK \
