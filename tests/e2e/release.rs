@@ -58,9 +58,11 @@ impl<'a> Release<'a> {
         ]
         .into();
 
-        // Kubernetes 1.29 has no admission policies.
+        // Kubernetes 1.29 has no admission policies. The last release's chart asks about the policy for a wrapped app.
         if is_oldest_kubernetes() {
             all.push("admissionPolicy.enabled=false".into());
+        } else if values.iter().any(|value| value.contains("wrap.enabled=true")) {
+            all.push("admissionPolicy.enabled=true".into());
         }
 
         all.extend(values.iter().map(|value| (*value).to_owned()));

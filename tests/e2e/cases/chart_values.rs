@@ -70,7 +70,8 @@ fn common_values_reach_every_object(cluster: &Cluster) {
         "extraContainers": [{"name": "more", "image": "mirror.example/all/more:1", "securityContext":
             {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}}],
         "leadershipFile": "/run/leadership/leader.json",
-        "networkPolicy": {"enabled": true}, "publish": {"lease": "a", "condition": true, "events": true},
+        "networkPolicy": {"enabled": true, "appFrom": "all"},
+        "publish": {"lease": "a", "condition": true, "events": true},
         "extraObjects": [
             {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "{{ .Release.Name }}-more",
                 "labels": {"team": "1"}, "annotations": {"example.com/cost": "true"}},
@@ -148,7 +149,7 @@ fn duplicate_env_vars(cluster: &Cluster) {
 fn any_name(cluster: &Cluster) {
     cluster.namespace(NAMESPACE);
     let values = json!({"app": {"image": "example/app:1", "port": 8080}, "proxy": {"enabled": true},
-        "networkPolicy": {"enabled": true}});
+        "networkPolicy": {"enabled": true, "appFrom": "all"}});
     let long = "1-release.with-a.name-that-is-as-long-as-names-may-be";
     for release in ["v1.2", "20161216", long] {
         objects(cluster, &chart(), release, &values, &[]).unwrap_or_else(|err| panic!("{release}: {err}"));

@@ -138,6 +138,10 @@ impl Rbac {
             assert_eq!(binding["roleRef"]["kind"], "Role", "{binding}");
             let role = self.roles.iter().find(|role| role["metadata"]["name"] == binding["roleRef"]["name"]);
             for rule in all(&role.expect("the role that is bound")["rules"]) {
+                // The admission policy's marker grants nothing, because no pod can have its name.
+                if rule["resourceNames"][0].as_str().is_some_and(|name| name.starts_with("limited-by:")) {
+                    continue;
+                }
                 for resource in all(&rule["resources"]) {
                     let verbs = all(&rule["verbs"]);
                     granted.extend(verbs.iter().map(|verb| format!("{} {}", as_text(verb), as_text(&resource))));

@@ -24,7 +24,8 @@ fn the_same_objects(cluster: &Cluster) {
     let helms: Vec<PathBuf> = HELMS.iter().map(|helm| cache().join(helm)).filter(|helm| helm.exists()).collect();
     let on = json!({"enabled": true});
     let main = json!({"app": {"image": "example/app:1", "port": 8080}, "nodes": {"existingSecret": "nodes"},
-        "proxy": on, "networkPolicy": on, "monitoring": {"rules": on, "dashboards": on, "podMonitor": on}});
+        "proxy": on, "networkPolicy": {"enabled": true, "appFrom": "all"},
+        "monitoring": {"rules": on, "dashboards": on, "podMonitor": on}});
     let injector = json!({"redis": {"addresses": ["a.infra:6379"], "existingSecret": "nodes"},
         "mode": "label", "serviceAccounts": {"shop": ["web"]}});
     let monitoring = json!({"clusterLabel": "dc", "rules": {"thresholds": null}, "dashboards": null, "x-team": "a"});
