@@ -72,7 +72,7 @@ fn objects(cluster: &Cluster) {
 
     let tcp = |port: u16| json!({"port": port, "protocol": "TCP"});
     let policy = &find(&on, "NetworkPolicy", "r-redleader")["spec"];
-    assert_eq!(policy["ingress"][0], json!({"ports": [tcp(9080), tcp(9082), tcp(9083)]}));
+    assert_eq!(policy["ingress"][0], json!({"ports": ([8080, 9081, 81, 9080, 9082, 9083].map(tcp))}));
     assert_eq!(policy["ingress"][2], json!({"ports": [tcp(9798)], "from": [{"podSelector": policy["podSelector"]}]}));
     let peers = &find(&on, "Service", "r-redleader-peers")["spec"];
     assert_eq!(peers["clusterIP"], "None");
