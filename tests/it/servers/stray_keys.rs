@@ -53,6 +53,8 @@ fn assert_tolerated(servers: &Servers, (what, commands): Damage) {
     };
     let a = start("a");
     a.wait_elected(1, SOON);
+    // The quarantines end a moment apart, so the last vote may come only with an extend.
+    wait_until("a has every vote", SOON, || servers.values(&lock).iter().all(Option::is_some));
     let b = start("b");
     wait_until("b sees a as the holder", SOON, || b.leader_json()["holder"] == "a");
     for command in commands {
