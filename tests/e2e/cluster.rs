@@ -352,6 +352,11 @@ pub fn copy_libraries_of_last_release(root: &Path) {
 
 /// Installs pip and the Python client's build backend. Call it before the cluster starts, because that has no egress.
 pub fn set_up_python() {
-    let setup = Command::new(package().join("scripts/setup")).arg("--examples").output();
+    set_up(&["--examples"]);
+}
+
+/// Runs scripts/setup with these arguments, which needs egress too.
+pub fn set_up(arguments: &[&str]) {
+    let setup = Command::new(package().join("scripts/setup")).args(arguments).output();
     must_succeed("scripts/setup", setup.expect("the script runs"));
 }

@@ -1,13 +1,12 @@
 //! The migration of docs/guides/migration.md and its rollback, with real go-redsync and two mutexes.
 
 use std::collections::BTreeSet;
-use std::process::Command;
 
 use serde_json::{Value, json};
 
 use super::inject::shell::Shell;
 use crate::case::Case;
-use crate::cluster::{Cluster, IMAGE, NODE, image, must_succeed, package};
+use crate::cluster::{Cluster, IMAGE, NODE, image, package, set_up};
 use crate::container_logs::ContainerLogs;
 use crate::pod::name;
 use crate::release::{LONG, Release};
@@ -22,7 +21,7 @@ pub const CASES: &[Case] = &[Case::new(
     migrate_and_roll_back,
     "an app with two go-redsync mutexes moves to the chart and back, and no job overlaps",
 )
-.after_installing(install)
+.after_installing(|| set_up(&[]))
 .soak_only()];
 
 const JOBS: [&str; 2] = ["invoices", "reminders"];
@@ -30,12 +29,6 @@ const JOBS: [&str; 2] = ["invoices", "reminders"];
 /// The guide's steps, each with the release of the app that then runs the jobs.
 const STEPS: [(&str, &str); 3] =
     [("Keep the mutexes for one release", "2"), ("Delete the mutexes", "3"), ("Rolling back", "1")];
-
-/// Builds the app while a registry is reachable.
-fn install() {
-    let setup = Command::new(package().join("scripts/setup")).output();
-    must_succeed("scripts/setup", setup.expect("the script runs"));
-}
 
 fn migrate_and_roll_back(cluster: &Cluster) {
     build_images(cluster);

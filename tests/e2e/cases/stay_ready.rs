@@ -125,7 +125,7 @@ fn planned_handovers(cluster: &Cluster) {
 
 /// The reason why a leader cannot prove that every Service leads to the proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Doubt {
+enum Obstacle {
     NumericService,
     HeadlessService,
     UdpService,
@@ -138,19 +138,19 @@ fn without_proof(cluster: &Cluster) {
     let api = ApiProxy::open(cluster, 7445);
     let mut app = App::install(cluster, "stay-bypass", &[STAYS_READY, PROXY, "replicas=2", &api.values().join(",")]);
 
-    let doubts = [
-        (Doubt::NumericService, "the Service own bypasses"),
-        (Doubt::HeadlessService, "the Service own bypasses"),
-        (Doubt::UdpService, "the Service own bypasses"),
-        (Doubt::SlowApi, "has not listed the Services"),
-        (Doubt::AbsentApi, "cannot list the Services"),
-        (Doubt::NoPermission, "forbidden"),
+    let obstacles = [
+        (Obstacle::NumericService, "the Service own bypasses"),
+        (Obstacle::HeadlessService, "the Service own bypasses"),
+        (Obstacle::UdpService, "the Service own bypasses"),
+        (Obstacle::SlowApi, "has not listed the Services"),
+        (Obstacle::AbsentApi, "cannot list the Services"),
+        (Obstacle::NoPermission, "forbidden"),
     ];
-    let is_in_ci = |(doubt, _): &(Doubt, _)| matches!(doubt, Doubt::NumericService | Doubt::SlowApi);
-    for (doubt, reason) in sample("stay-bypass with four more causes", doubts, is_in_ci) {
+    let is_in_ci = |(obstacle, _): &(Obstacle, _)| matches!(obstacle, Obstacle::NumericService | Obstacle::SlowApi);
+    for (obstacle, reason) in sample("stay-bypass with four more causes", obstacles, is_in_ci) {
         // The Service is created after the election, so no earlier list could have had it.
         let former = wait_for_rest(&app, 2);
-        let direct = raise(doubt, &app, &api).map(|address| {
+        let direct = inject(obstacle, &app, &api).map(|address| {
             app.release.wait_serving(&address);
             Caller::start(&address)
         });
@@ -158,13 +158,13 @@ fn without_proof(cluster: &Cluster) {
         // This asserts that two pods are never Ready together, by which every kind of Service goes.
         app.record_calls(|app| drop(app.release.hand_over(&former)));
         if let Some(calls) = direct.map(Caller::finish) {
-            assert_safe!(calls.overlap() == 0, "{doubt:?}: both apps have answered for {} ms", calls.overlap());
+            assert_safe!(calls.overlap() == 0, "{obstacle:?}: both apps have answered for {} ms", calls.overlap());
         }
 
         let log = app.kubectl(&format!("logs {former} -c redleader"));
         let warning = log.lines().rfind(|line| line.contains("no pod is Ready during this handover"));
-        assert!(warning.is_some_and(|line| line.contains(reason)), "{doubt:?}: {log}");
-        assert!(!log.contains("staying Ready"), "{doubt:?}: {log}");
+        assert!(warning.is_some_and(|line| line.contains(reason)), "{obstacle:?}: {log}");
+        assert!(!log.contains("staying Ready"), "{obstacle:?}: {log}");
 
         api.set(ApiFault::None);
         app.kubectl("delete service own --ignore-not-found");
@@ -172,8 +172,8 @@ fn without_proof(cluster: &Cluster) {
     app.finish();
 }
 
-/// Creates a Service that bypasses the proxy, and causes the doubt. Returns its address if a client can call it.
-fn raise(doubt: Doubt, app: &App<'_>, api: &ApiProxy) -> Option<String> {
+/// Creates a Service that bypasses the proxy, and injects the obstacle. Returns its address if a client can call it.
+fn inject(obstacle: Obstacle, app: &App<'_>, api: &ApiProxy) -> Option<String> {
     let namespace = &app.release.name;
     let create = |cluster_ip: &str, protocol: &str| {
         let ports = json!([{"port": 8080, "targetPort": 9080, "protocol": protocol}]);
@@ -184,13 +184,13 @@ fn raise(doubt: Doubt, app: &App<'_>, api: &ApiProxy) -> Option<String> {
         app.release.cluster.apply(&service.to_string());
     };
 
-    match doubt {
-        Doubt::NumericService => {}
-        Doubt::HeadlessService => create("None", "TCP"),
-        Doubt::UdpService => create("", "UDP"),
-        Doubt::SlowApi => api.set(ApiFault::Slow(Duration::from_secs(3))),
-        Doubt::AbsentApi => api.set(ApiFault::Refused),
-        Doubt::NoPermission => {
+    match obstacle {
+        Obstacle::NumericService => {}
+        Obstacle::HeadlessService => create("None", "TCP"),
+        Obstacle::UdpService => create("", "UDP"),
+        Obstacle::SlowApi => api.set(ApiFault::Slow(Duration::from_secs(3))),
+        Obstacle::AbsentApi => api.set(ApiFault::Refused),
+        Obstacle::NoPermission => {
             let path = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}/roles/{namespace}");
             let role = app.release.cluster.get(&path).expect("the chart has a Role");
             let rules = role["rules"].as_array().expect("rules").iter();
@@ -199,7 +199,7 @@ fn raise(doubt: Doubt, app: &App<'_>, api: &ApiProxy) -> Option<String> {
         }
     }
 
-    let is_callable = !matches!(doubt, Doubt::HeadlessService | Doubt::UdpService);
+    let is_callable = !matches!(obstacle, Obstacle::HeadlessService | Obstacle::UdpService);
     is_callable.then(|| create_service(&app.release, "own", &json!({}), &json!(8080)))
 }
 

@@ -75,6 +75,14 @@ pub fn lock(nodes: &Servers) -> String {
     format!("tasks-{}", nodes[0].port())
 }
 
+fn start_leader_and_standby(project: &Project, nodes: &Servers) -> (Pod, Pod) {
+    let leader = Pod::start(project, nodes, "a", &[]);
+    leader.sidecar.wait_elected(1, TIMEOUT);
+    let standby = Pod::start(project, nodes, "b", &[]);
+    standby.sidecar.wait_for_holder(&leader.sidecar, TIMEOUT);
+    (leader, standby)
+}
+
 pub fn never_overlap(sample: fn(Units) -> Project, flags: &[&str]) {
     let project = sample(Units::Task { steps: 100 });
     let nodes = Servers::start(3);
@@ -142,10 +150,7 @@ pub fn keep_their_promise_by_default(sample: fn(Units) -> Project) {
     const PROMISED_MS: u64 = 2750;
     let project = sample(Units::OrdinaryTask);
     let nodes = Servers::start(1);
-    let leader = Pod::start(&project, &nodes, "a", &[]);
-    leader.sidecar.wait_elected(1, TIMEOUT);
-    let standby = Pod::start(&project, &nodes, "b", &[]);
-    standby.sidecar.wait_for_holder(&leader.sidecar, TIMEOUT);
+    let (leader, standby) = start_leader_and_standby(&project, &nodes);
     leader.wait_for_young_task();
 
     let began = boot_ms();
@@ -195,10 +200,7 @@ pub fn outlast_pauses_and_end_at_sigterm(sample: fn(Units) -> Project) {
 pub fn finish_at_a_planned_handover(sample: fn(Units) -> Project) {
     let project = sample(Units::StubbornTask);
     let nodes = Servers::start(1);
-    let leader = Pod::start(&project, &nodes, "a", &[]);
-    leader.sidecar.wait_elected(1, TIMEOUT);
-    let standby = Pod::start(&project, &nodes, "b", &[]);
-    standby.sidecar.wait_for_holder(&leader.sidecar, TIMEOUT);
+    let (leader, standby) = start_leader_and_standby(&project, &nodes);
 
     leader.wait_for_young_task();
     let calls = leader.tasks().len();
