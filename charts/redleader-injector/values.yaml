@@ -50,7 +50,7 @@ redis:
     # Also use `tls.crt` and `tls.key` from that Secret, for Redis nodes that require a client certificate.
     clientCertificate: false
   # Campaign even if the only Redis node has Redis replicas, as most managed services do. A failover during a network
-  # partition can then cause two leaders: see docs/guides/redis.md.
+  # partition can then cause two leaders: see docs/guides/single-redis.md.
   allowReplicatedNode: false
 
 # The lock's TTL, which is how long a crashed leader blocks the other replicas. The other timings are derived from it.

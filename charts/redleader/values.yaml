@@ -143,7 +143,7 @@ replicasService:
   spec: {}
 
 ingress:
-  # Create an Ingress for the app's first port. docs/guides/high-availability.md has tested settings for Traefik.
+  # Create an Ingress for the app's first port. docs/guides/ingress.md has tested settings for Traefik.
   enabled: false
   # The IngressClass. Defaults to the cluster's default class.
   className: ""
@@ -230,7 +230,7 @@ redis:
     # Also use `tls.crt` and `tls.key` from that Secret, for Redis nodes that require a client certificate.
     clientCertificate: false
   # Campaign even if the only Redis node has Redis replicas, as most managed services do. A failover during a network
-  # partition can then cause two leaders: see docs/guides/redis.md.
+  # partition can then cause two leaders: see docs/guides/single-redis.md.
   allowReplicatedNode: false
 
 # Confirms that all replicas are stopped. Set it for a single upgrade that changes the lock name, `lease.enabled`, or
@@ -397,7 +397,7 @@ pdb:
 handoverDelay: ""
 # Time after which redleader kills an app under `wrap.enabled` that has not stopped. It does not limit a sidecar's app,
 # which stops after the handover, or without the proxy leads until it exits: see
-# docs/guides/operations.md#apps-that-stop-slowly.
+# docs/guides/without-the-proxy.md#apps-that-stop-slowly.
 # With `wrap.enabled`, it defaults to what that period leaves if you set one, and otherwise to 35s: see
 # docs/reference/chart.md#stop-timeout. A sidecar's default is 10s.
 stopTimeout: ""

@@ -1,4 +1,4 @@
-# Values of the redleader chart for the image of this directory. docs/guides/singleton-work.md has the commands.
+# Values of the redleader chart for the image of this directory. README.md has the commands.
 app:
   env:
     - name: SCHEDULE

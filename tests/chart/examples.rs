@@ -50,7 +50,7 @@ fn an_image_that_starts_as_root_gets_its_capabilities() {
 #[test]
 #[ignore = "needs helm"]
 fn the_guide_names_the_values_that_restart_the_redis_pods() {
-    let guide = fs::read_to_string("docs/guides/helm-chart.md").unwrap();
+    let guide = fs::read_to_string("docs/guides/redis.md").unwrap();
     let (_, list) = guide.split_once("restarts the Redis pods one at a time:\n\n").unwrap();
     let (list, _) = list.split_once("\n\n").unwrap();
     let pod_with = |value: &str| {

@@ -10,7 +10,7 @@ use test_support::{
 use crate::programs::program;
 use crate::servers::{PYTHON, Server};
 
-const GUIDE: &str = "docs/guides/sidecar.md";
+const GUIDE: &str = "docs/guides/without-the-proxy.md";
 const GO_APP: &str = include_str!("../programs/apps/keep_alive.go");
 
 /// Returns the guide's setting for a server.

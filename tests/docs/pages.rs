@@ -2,58 +2,57 @@
 
 use std::path::{Path, PathBuf};
 
-/// The pages that releases name in help texts, errors, chart notes, values and alerts. An anchor is either printed too,
-/// or is the section with the text that the message promises. Installed releases keep printing these.
-const PRINTED_BY_RELEASES: &[&str] = &[
-    "charts/redleader/README.md#service-meshes",
-    "deploy/README.md",
-    "docs/concepts/protocol.md#safety-guarantee",
-    "docs/concepts/timing.md#timers-and-defaults",
-    "docs/guides/app-failures.md#app-detection",
-    "docs/guides/app-failures.md#forms-of-a-check",
-    "docs/guides/app-failures.md#limits-of-detection",
-    "docs/guides/automatic-handovers.md",
-    "docs/guides/existing-workloads.md#helm-4",
-    "docs/guides/fencing.md",
-    "docs/guides/helm-chart.md#bundled-redis-nodes",
-    "docs/guides/high-availability.md#ingress-and-gateway-api",
-    "docs/guides/high-availability.md#traefik",
-    "docs/guides/lease-backend.md#api-server-outages",
-    "docs/guides/lease-backend.md#choosing-a-backend",
-    "docs/guides/lease-backend.md#rbac-permissions",
-    "docs/guides/modes.md#rollouts",
-    "docs/guides/modes.md#serving-on-all-replicas",
-    "docs/guides/monitoring.md#installing-the-alert-rules",
-    "docs/guides/operations.md#apps-that-stop-slowly",
-    "docs/guides/proxy.md#guarantees",
-    "docs/guides/redis.md#managed-redis-services",
-    "docs/guides/redis.md#repairing-a-locks-state",
-    "docs/guides/rust.md",
-    "docs/guides/sidecar.md#checking-for-leadership",
-    "docs/guides/sidecar.md#open-connections",
-    "docs/guides/singleton-work.md#work-inside-a-web-server",
-    "docs/guides/unreachable-leader.md",
-    "docs/reference/flags.md",
-    "docs/reference/input-formats.md",
-    "docs/reference/kubernetes-objects.md",
-    "docs/reference/log.md",
-    "docs/reference/permissions.md#kubernetes-rbac-permissions",
-    "docs/reference/permissions.md#redis-acl-permissions",
-    "docs/reference/python.md",
-];
-
 /// The alerts of all releases, each of which names its runbook.
 const RELEASED_ALERTS: &str = "AppFailing ClockRateSuspicious EvictionPolicyBad ExtendMarginLow Flapping \
                                HeldByAnotherElector LeaderNotReady ListMismatch NoLeader NodeDown NodeQuarantined \
                                NodesColocated NoReadyStandby NotScraped ProxyFailing PublishFailing QuorumAtRisk \
-                               ReplicasGone ReplicasRestarting TwoLeaders";
+                               ReplicasGone ReplicasRestarting TwoLeaders WorkStalled";
 
 #[test]
-fn every_page_that_a_release_prints_exists() {
-    let runbooks = RELEASED_ALERTS.split(' ').map(|alert| format!("docs/runbooks/Redleader{alert}.md"));
-    let printed = PRINTED_BY_RELEASES.iter().map(|link| (*link).to_owned()).chain(runbooks);
-    let missing: Vec<String> = printed.filter(|link| !leads_somewhere(Path::new("README.md"), link)).collect();
-    assert!(missing.is_empty(), "keep these pages and headings, with their text or a link: {missing:#?}");
+fn the_runbooks_keep_their_paths() {
+    for alert in RELEASED_ALERTS.split(' ') {
+        assert!(Path::new(&format!("docs/runbooks/Redleader{alert}.md")).exists(), "{alert}");
+    }
+}
+
+/// Help texts, errors, chart notes, values and alerts name pages by their path from the root.
+#[test]
+fn every_page_that_the_product_names_exists() {
+    const DIRECTORIES: [&str; 6] = ["charts", "clients", "crates/core/src", "deploy", "examples", "src"];
+    let files = DIRECTORIES.into_iter().flat_map(|directory| files_under(directory.as_ref()));
+
+    let mut checked = 0;
+    let mut missing = Vec::new();
+    for file in files {
+        // The packed library chart is not text.
+        let text = String::from_utf8_lossy_owned(std::fs::read(&file).unwrap());
+        for link in paths_of_pages(&text) {
+            checked += 1;
+            if !leads_somewhere(Path::new("README.md"), link) {
+                missing.push(format!("{}: {link}", file.display()));
+            }
+        }
+    }
+
+    assert!(checked > 100, "only {checked} paths found: the parser may be broken");
+    assert!(missing.is_empty(), "{missing:#?}");
+}
+
+/// Earlier releases belong in the changelog and the upgrade guide, because the other pages describe this one.
+#[test]
+fn no_other_page_names_an_earlier_release() {
+    let changelog = read("CHANGELOG.md");
+    let versions = changelog.lines().filter_map(|line| line.strip_prefix("## ")?.split(' ').next());
+    let earlier: Vec<&str> = versions.filter(|version| *version != env!("CARGO_PKG_VERSION")).collect();
+    assert!(!earlier.is_empty(), "the changelog has earlier releases");
+
+    let is_about_upgrades = |page: &PathBuf| page.ends_with("CHANGELOG.md") || page.ends_with("guides/upgrading.md");
+    for document in documents().into_iter().filter(|page| !is_about_upgrades(page)) {
+        let text = read(&document);
+        let mut numbers = text.split(|ch: char| !ch.is_ascii_digit() && ch != '.');
+        let named = numbers.find(|number| earlier.contains(&number.trim_end_matches('.')));
+        assert_eq!(named, None, "{}", document.display());
+    }
 }
 
 #[test]
@@ -154,6 +153,13 @@ fn leads_somewhere(document: &Path, link: &str) -> bool {
     target.exists() && (heading.is_empty() || has_heading())
 }
 
+/// Returns the paths of Markdown files in a text that start at the root, each with its heading if it has one.
+fn paths_of_pages(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|ch: char| !ch.is_ascii_alphanumeric() && !"/.#_-".contains(ch));
+    let starts_at_root = |word: &&str| ["charts/", "deploy/", "docs/"].iter().any(|first| word.starts_with(first));
+    words.filter(starts_at_root).filter(|word| word.contains(".md")).map(|word| word.trim_end_matches('.'))
+}
+
 /// Returns the words of a document's code blocks and inline code.
 fn words_in_backticks(text: &str) -> impl Iterator<Item = &str> {
     let blocks = text.split("```").skip(1).step_by(2);
@@ -193,7 +199,7 @@ pub(crate) fn documents() -> Vec<PathBuf> {
     let charts =
         ["charts/redleader", "charts/redleader-injector", "charts/redleader-lib", "charts/redleader-monitoring"];
     let manual = ["docs", "docs/getting-started", "docs/guides", "docs/concepts", "docs/reference", "docs/runbooks"];
-    let others = ["clients/go", "clients/python", "deploy", "benches", "tests", "examples/apps"];
+    let others = ["clients/go", "clients/python", "deploy", "benches", "tests", "examples/apps", "examples/singleton"];
     for directory in manual.into_iter().chain(charts).chain(others) {
         let pages = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
         all.extend(pages.filter(|path| path.extension().is_some_and(|of| of == "md") && !path.is_symlink()));

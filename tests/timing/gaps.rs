@@ -1,4 +1,4 @@
-//! The time without a leader, compared with the formulae in docs/concepts/failure-modes.md.
+//! The time without a leader, compared with the formulae in SPECIFICATION.md and docs/concepts/failure-modes.md.
 
 use test_support::candidates::{LOCK, PATIENCE, sets};
 use test_support::locker::ms;

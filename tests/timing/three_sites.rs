@@ -1,4 +1,4 @@
-//! One election over three sites, 20 ms apart, each with a node and a replica: docs/guides/operations.md.
+//! One election over three sites, 20 ms apart, each with a node and a replica: docs/guides/zones.md.
 
 use std::time::Duration;
 

@@ -41,7 +41,7 @@ fn a_handover_waits_for_the_child_and_for_nothing_else() {
     });
 }
 
-/// A row of the table "Process wrapper faults" in docs/concepts/failure-modes.md.
+/// A row of the table "Process wrapper faults" in SPECIFICATION.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
     ChildExits,

@@ -15,7 +15,8 @@
   {{- end -}}
   {{- if not .Values.mode -}}
     {{- fail (print "mode is missing: set mode=all if every replica may get requests; "
-      "label and readiness send only new connections to the leader, see docs/guides/sidecar.md#open-connections") -}}
+      "label and readiness send only new connections to the leader, "
+      "see docs/guides/without-the-proxy.md#open-connections") -}}
   {{- end -}}
   {{- if .Values.proxy.enabled -}}
     {{- fail (print "proxy.enabled is not supported by the injector, which does not change an app's ports and hooks: "

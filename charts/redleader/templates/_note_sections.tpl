@@ -109,7 +109,7 @@ The proxy passes requests to the app only on the leader, so clients follow the l
 {{ print "A Service of your own needs the port's name as its targetPort, such as targetPort: "
   (include "redleader.internal.proxiedPorts" . | fromJsonArray | first).name "." }}
 {{ print "Point ingress controllers to the Service " (include "redleader.internal.replicasServiceName" .) ", "
-  "as the values ingress and httpRoute do: see docs/guides/high-availability.md." }}
+  "as the values ingress and httpRoute do: see docs/guides/ingress.md." }}
   {{- range $key := list "ingress" "httpRoute" }}
     {{- if include "redleader.internal.routeAwaitsProxy" (dict "context" $ "key" $key) }}
 {{ print "The " $key " stays with the leader's Service while pods without the proxy run. "
@@ -124,7 +124,7 @@ The proxy passes requests to the app only on the leader, so clients follow the l
   "(handoverDelay), and afterwards sends them to the new leader." }}
   {{- if not .Values.wrap.enabled }}
 {{ print "Without proxy.enabled, your app must close its connections when it stops leading: "
-  "see docs/guides/sidecar.md#open-connections." }}
+  "see docs/guides/without-the-proxy.md#open-connections." }}
   {{- end }}
 {{- end -}}
 
@@ -159,7 +159,7 @@ after all of them. The proxy hands over first, and the wrapper stops together wi
 WARNING: A terminating leader keeps the lock until its extraContainers have stopped.
 One that ignores SIGTERM, such as `tail -F` or `sleep`, {{ $cost }} for {{ $period }} s in each rollout.
 Move a helper to initContainers, with `restartPolicy: Always`. A container that does the singleton work must stop at
-SIGTERM: see docs/guides/operations.md#apps-that-stop-slowly.
+SIGTERM: see docs/guides/without-the-proxy.md#apps-that-stop-slowly.
     {{- if include "redleader.servesOnAll" . }}
 A container that exits takes its pod out of the Service, so give a worker that can exit a release of its own.
     {{- end }}
@@ -197,7 +197,7 @@ The first leader is elected after slightly more than one TTL.
 To survive the loss of any, three Redis nodes need three Kubernetes nodes and
 nodes.spread=DoNotSchedule,nodes.minDomains=3.
 {{ print "With fewer, use redis.addresses, or a Kubernetes Lease with lease.enabled=true: "
-  "see docs/guides/helm-chart.md#bundled-redis-nodes." }}
+  "see docs/guides/redis.md#bundled-redis-nodes." }}
     {{- if and .Values.priorityClassName (not .Values.nodes.priorityClassName) }}
 
 WARNING: The Redis pods do not inherit priorityClassName, so pods of a lower priority than your app can preempt them.

@@ -203,7 +203,7 @@ kinds! {
     UnseenFailover "unseen-failover"
         "INFO shows no master_replid, so an unnoticed failover could lead to two leaders"
         "see --allow-unseen-failover"
-        "make INFO show master_replid, or see --allow-unseen-failover in docs/guides/redis.md";
+        "make INFO show master_replid, or see --allow-unseen-failover in docs/guides/single-redis.md";
     /// The only Redis node had Redis replicas when this process started.
     Replicated "replicated"
         "the only Redis node is replicated, so a failover can cause two leaders"

@@ -86,7 +86,7 @@ pub fn site_with_recipe(heading: &str, file: &str) -> TempDir {
     copy.arg("-r").arg(repository().join("tests/programs/web/myapp")).arg(directory.path());
     assert!(copy.status().unwrap().success());
 
-    directory.write(file, &code_block("docs/guides/singleton-work.md", heading, "python"));
+    directory.write(file, &code_block("docs/guides/python-recipes.md", heading, "python"));
     directory
 }
 

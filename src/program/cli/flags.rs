@@ -84,7 +84,7 @@ pub struct RedisArgs {
     ///
     /// If a server's INFO output has no master_replid, one of its Redis replicas can be promoted unnoticed, and there
     /// can be two leaders until the old lock expires. By default, such a server does not count toward the quorum. See
-    /// docs/guides/redis.md.
+    /// docs/guides/single-redis.md.
     #[arg(long, value_name = "on|off", env = "REDLEADER_ALLOW_UNSEEN_FAILOVER", hide_env_values = true)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
     pub allow_unseen_failover: String,
@@ -92,7 +92,7 @@ pub struct RedisArgs {
     ///
     /// If a failover leaves the old primary reachable, as in a network partition, there can be two leaders. By default,
     /// a replica that finds Redis replicas at its start does not campaign until they are gone. See
-    /// docs/guides/redis.md.
+    /// docs/guides/single-redis.md.
     #[arg(long, value_name = "on|off", env = "REDLEADER_ALLOW_REPLICATED_NODE", hide_env_values = true)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on", default_value = "off")]
     pub allow_replicated_node: String,
@@ -238,7 +238,7 @@ pub struct AppArgs {
     ///
     /// It must be an httpGet or tcpSocket probe, such as {"httpGet":{"port":8080,"path":"/ready"},"periodSeconds":2}.
     /// While it fails, other replicas go first, unless `--app-ready` decides that. On Redis nodes, a leader that has led
-    /// for `--app-grace` then hands over to a ready standby. See docs/guides/sidecar.md.
+    /// for `--app-grace` then hands over to a ready standby. See docs/reference/checks.md.
     #[arg(long, value_name = "PROBE", env = "REDLEADER_APP_READINESS_PROBE", hide_env_values = true)]
     pub app_readiness_probe: Option<String>,
     /// The app's startup probe as JSON, which has to pass before `--app-readiness-probe` after each start of the app.
@@ -269,7 +269,7 @@ pub struct AppArgs {
     ///
     /// A plain check runs every 10s with a timeout of 1s, and may fail twice in a row. For other times, write a
     /// Kubernetes Probe as JSON, such as {"httpGet":{"port":8080,"path":"/healthz"},"periodSeconds":2}. See
-    /// docs/guides/app-failures.md.
+    /// docs/reference/checks.md.
     #[arg(long, value_name = "CHECK", env = "REDLEADER_LIVENESS_CHECK", hide_env_values = true)]
     pub liveness_check: Option<String>,
     /// After each start of CMD, hold requests until this check has passed. It has the forms of
@@ -341,7 +341,7 @@ pub struct KubernetesArgs {
     /// Selector of the leader's Service, such as app=web. A leader whose pod is not in that Service hands over.
     ///
     /// A pod is in the Service if it has these labels, is Ready and is not deleted. See
-    /// docs/guides/unreachable-leader.md.
+    /// docs/guides/automatic-handovers.md.
     #[arg(long, value_name = "LABELS", env = "REDLEADER_KUBE_SERVICE_SELECTOR", hide_env_values = true)]
     pub kube_service_selector: Option<String>,
 }

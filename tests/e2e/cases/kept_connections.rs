@@ -1,4 +1,4 @@
-//! Go's default client after `resign`, with the remedies for open connections in docs/guides/sidecar.md.
+//! Go's default client after `resign`, with the remedies for open connections in docs/guides/without-the-proxy.md.
 
 use std::path::Path;
 use std::process::Command;

@@ -88,7 +88,7 @@ fn behind_a_gateway(cluster: &Cluster) {
 
 fn on_one_node(cluster: &Cluster) {
     let mut release = prepare(cluster, "recipe-read-write-once", App::Pushgateway, &[ONE_NODE]);
-    let guide = include_str!("../../../docs/guides/high-availability.md");
+    let guide = include_str!("../../../docs/guides/process-wrapper.md");
     let values =
         guide.split("```").find_map(|block| block.strip_prefix("yaml\n").filter(|it| it.contains("podAffinity")));
     release.add_values_file(&values.expect("the guide's values").replace("my-app", &release.name));

@@ -120,5 +120,8 @@ fn notes(cluster: &Cluster) {
     let values = "--set=app.image=example/app:1,app.port=8080,proxy.enabled=false";
     let notes = must_succeed("install", helm(cluster, "default", &chart(), &["notes", "--dry-run=client", values]));
     let (_, notes) = notes.split_once("\nNOTES:\n").expect("notes");
-    assert!(notes.contains("docs/guides/sidecar.md#open-connections") && !notes.contains("never answer"), "{notes}");
+    assert!(
+        notes.contains("docs/guides/without-the-proxy.md#open-connections") && !notes.contains("never answer"),
+        "{notes}"
+    );
 }

@@ -1,4 +1,4 @@
-//! The programs of docs/guides/singleton-work.md, and their obvious but wrong versions.
+//! The programs of examples/singleton, and their obvious but wrong versions.
 
 mod adapted;
 

@@ -20,6 +20,8 @@ pub fn block(language: &str) -> String {
     let page = ["docs/guides/process-wrapper.md", "docs/guides/systemd-and-cron.md"]
         .map(|path| std::fs::read_to_string(path).unwrap())
         .concat();
+    // The sections before this one are about the chart.
+    let (_, page) = page.split_once("## Running in a container\n").expect("the page has the heading");
     let (_, rest) = page.split_once(&format!("```{language}\n")).expect("the page has the code block");
     rest.split_once("```").expect("the code block is closed").0.to_owned()
 }

@@ -1,4 +1,4 @@
-// Answers with its host name, and applies a remedy for open connections from docs/guides/sidecar.md.
+// Answers with its host name, and applies a remedy for open connections from docs/guides/without-the-proxy.md.
 //
 // Usage: keep_alive none|off|guard ADDRESS. The guard needs REDLEADER_URL.
 package main

@@ -31,7 +31,7 @@ readiness in place of its port, and a startup probe never fails again. The proxy
   {{- $hasOtherCheck := or .Values.wrap.enabled .Values.proxy.enabled .Values.appReady.check -}}
   {{- if and $isAlone $detectsPort (include "redleader.internal.readsPod" .) (not $hasOtherCheck) -}}
 WARNING: app.startupProbe replaces the check of the app's port, so a leader whose app closes that port keeps the lock.
-Add app.readinessProbe: see docs/guides/app-failures.md#limits-of-detection.
+Add app.readinessProbe: see docs/reference/checks.md#limits-of-detection.
   {{- end -}}
 {{- end -}}
 
@@ -95,7 +95,7 @@ Returns a line for each way in which the wrapper runs a probe differently from t
     {{- $counts := ternary
       "only the app's port counts" "only the port and the other probe count" (empty $probes.checks) -}}
 The sidecar cannot run {{ join " or " $probes.unsupported }}, so {{ $counts }}, and an unready app can keep the lock.
-Set publish.label or appReady.check, or see docs/guides/app-failures.md#app-detection for the probes that it can run.
+Set publish.label or appReady.check, or see docs/reference/checks.md#app-detection for the probes that it can run.
   {{- end -}}
 {{- end -}}
 

@@ -43,8 +43,8 @@ const ROWS: &[(&str, &str, Test)] = &[
     ("A Rust program that uses the library dies.", "TTL (8 s), or 0 s if a panic unwinds `main`", World(worlds::crash)),
     ("The leader's host or Kubernetes node is lost.", EXPIRES, World(worlds::crash)),
     ("The leader gets SIGTERM, or resigns.",
-        "Any [reported validity](protocol.md#validity-reported-to-apps) (up to 7.2 s) and, for `resign`, the \
-         handover delay", World(worlds::step_down)),
+        "Any [reported validity](docs/reference/http.md#validity-reported-to-apps) (up to 7.2 s) and, for \
+         `resign`, the handover delay", World(worlds::step_down)),
     ("The release notification is lost, or the ACL forbids it.", "0.6 × TTL (4.8 s)", World(worlds::lost_notification)),
     ("The release reaches no quorum.", EXPIRES, World(worlds::lost_release)),
     ("The leader is stopped or suspended.", EXPIRES, World(worlds::stopped_leader)),
@@ -53,7 +53,7 @@ const ROWS: &[(&str, &str, Test)] = &[
         "Grace + margin × TTL + node timeout (2.2 s); one extend interval more if only replies are lost",
         World(worlds::partitioned_leader)),
     ("The leader's app is unhealthy.",
-        "Handover delay or reported validity, after [detection](../guides/app-failures.md#health-check)",
+        "Handover delay or reported validity, after [detection](docs/reference/checks.md#health-check)",
         World(worlds::unhealthy_app)),
     ("All apps are unhealthy.",
         "`--app-grace` + 0.6 × TTL (65 s), until an unhealthy replica leads anyway. It steps down after each \
@@ -69,7 +69,7 @@ const ROWS: &[(&str, &str, Test)] = &[
         World(worlds::redsync_holder)),
     ("The child exits or is killed.", "0 s", WRAPPER),
     ("The child ignores its stop signal.",
-        "Stop timeout (10 s, or [35 s with the chart](../reference/chart.md#stop-timeout))", WRAPPER),
+        "Stop timeout (10 s, or [35 s with the chart](docs/reference/chart.md#stop-timeout))", WRAPPER),
     ("The wrapper is stopped or hangs.", EXPIRES, WRAPPER),
     ("Only the wrapper's main thread is blocked.", "2 × TTL (16 s)",
         Processes("it/wrapper/stalls.rs",
@@ -78,7 +78,7 @@ const ROWS: &[(&str, &str, Test)] = &[
     ("A process survives SIGKILL.", "Until the process has exited", World(worlds::surviving_process)),
     ("`--on-elected` fails or times out.", "0 s", WRAPPER),
     ("A minority of the Redis nodes fails in any way.", "None", World(worlds::minority_fails)),
-    ("No quorum is available.", "The outage + [reconnection](../../SPECIFICATION.md#reconnection-time) (2 s)",
+    ("No quorum is available.", "The outage + [reconnection](#reconnection-time) (2 s)",
         World(worlds::no_quorum)),
     ("A quorum has reached its connection limit.", "The outage + reconnection (2 s)", World(worlds::connection_limit)),
     ("Connections are closed, reset or silently dropped.", "None while a quorum is reachable",
@@ -117,8 +117,8 @@ const ROWS: &[(&str, &str, Test)] = &[
 ];
 
 /// Returns the text of the two pages that list gaps.
-pub fn pages() -> [String; 2] {
-    ["SPECIFICATION.md", "docs/concepts/failure-modes.md"].map(read)
+pub fn pages() -> String {
+    ["SPECIFICATION.md", "docs/concepts/failure-modes.md"].map(read).join("\n")
 }
 
 fn read(path: &str) -> String {
@@ -144,8 +144,9 @@ pub fn documented(page: &str) -> Vec<(&str, &str)> {
 
 #[test]
 fn every_documented_gap_has_a_test() {
-    // The worlds in `lease/rows.rs` enforce the remaining sections.
-    let pages = pages().map(|page| page.replace(lease::documented_section(&page), "")).join("\n");
+    // The worlds in `lease/rows.rs` enforce the remaining section.
+    let pages = pages();
+    let pages = pages.replace(lease::documented_section(&pages), "");
     let mut documented = documented(&pages);
     let mut tested: Vec<_> = ROWS.iter().map(|(fault, gap, _)| (*fault, *gap)).collect();
     documented.sort_unstable();

@@ -71,18 +71,20 @@ impl Limit {
             Self::Unobserved | Self::Draining | Self::NoSelector => {
                 ("docs/guides/automatic-handovers.md", "When it keeps the lock")
             }
-            Self::NoApiAccess | Self::ResignToSuspect => ("docs/guides/unreachable-leader.md", "Limits"),
+            Self::NoApiAccess | Self::ResignToSuspect => {
+                ("docs/guides/automatic-handovers.md", "When the leader gets no traffic")
+            }
             Self::StandbyWithoutApi | Self::SuspectGoesLast => ("BEHAVIOUR.md", "Limits of the Service check"),
             Self::Terminating => ("docs/reference/metrics.md", "Unready replicas"),
             Self::ReportGap => ("BEHAVIOUR.md", "Reports of an unreachable leader"),
-            Self::OwnProbeOnLease => ("docs/guides/app-failures.md", "Handover to a ready standby"),
-            Self::FileCheck | Self::CheckOverrulesPort => ("docs/guides/app-failures.md", "Health check"),
+            Self::OwnProbeOnLease => ("docs/guides/lease-backend.md", "Automatic handovers on a Lease"),
+            Self::FileCheck | Self::CheckOverrulesPort => ("docs/reference/checks.md", "Health check"),
             Self::OneTurnEach | Self::FailingSuccessor => ("BEHAVIOUR.md", "Unfit and suspect replicas"),
             Self::NoCondition | Self::PatchFails | Self::UnseenPredecessor => {
-                ("docs/concepts/failure-modes.md", "Former leader that stays in the Service")
+                ("BEHAVIOUR.md", "Former leader that stays in the Service")
             }
             Self::RevisionsTakeTurns => ("BEHAVIOUR.md", "Handovers in a rollout"),
-            Self::SkippedRevision => ("docs/guides/unreachable-leader.md", "Rollouts whose pods never become Ready"),
+            Self::SkippedRevision => ("BEHAVIOUR.md", "Rollouts whose pods never become Ready"),
         }
     }
 }

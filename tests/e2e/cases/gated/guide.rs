@@ -2,7 +2,6 @@
 
 use super::app::App;
 use crate::caller::call;
-use crate::cases::operations::manual;
 use crate::clients::Clients;
 use crate::cluster::{Cluster, IMAGE, WEB, feed, must_succeed, script};
 use crate::endpoint_watch::EndpointWatch;
@@ -12,7 +11,7 @@ use test_support::wait::eventually;
 
 /// Returns the guide's manifest.
 pub fn documented() -> String {
-    manual::yaml("guides/sidecar.md", "Gating a Deployment on readiness")
+    include_str!("../../../../examples/sidecar/gated.yaml").to_owned()
 }
 
 pub fn manifest(cluster: &Cluster) {

@@ -1,10 +1,10 @@
-//! The autoscaler of docs/choosing.md, with the values that its section names.
+//! The autoscaler of the chart's README, with the values that its section names.
 
 use serde_json::Value;
 
-use crate::cases::operations::manual;
 use crate::cluster::Cluster;
 use crate::release::{chart, dry_run, render};
+use test_support::markdown::code_block;
 
 const NAMESPACE: &str = "all-autoscaler";
 const VALUES: &str = "mode=all,autoscaled=true,publish.deletionCost=true,app.image=web,app.port=8080,\
@@ -13,7 +13,7 @@ const VALUES: &str = "mode=all,autoscaled=true,publish.deletionCost=true,app.ima
 pub fn fits_the_chart(cluster: &Cluster) {
     cluster.namespace(NAMESPACE);
     let accepted = |manifest: &str| dry_run(cluster, NAMESPACE, manifest, &[]).expect("the API server accepts it");
-    let autoscaler = accepted(&manual::yaml("choosing.md", "Autoscaling")).remove(0);
+    let autoscaler = accepted(&code_block("charts/redleader/README.md", "Autoscaling", "yaml")).remove(0);
     let words = ["my-app", "--namespace", NAMESPACE, "--kube-version=1.37.0", "--no-hooks", "--set", VALUES];
     let objects = accepted(&render(cluster, &chart(), &words).expect("the chart accepts the values"));
 

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::site::{HEADING, PLAIN, Site, example_values, install_locks};
+use super::site::{PLAIN, Site, example_values, install_locks};
 use super::ticks::next_tick;
 use super::traffic::Traffic;
 use crate::cases::api::Outage;
-use crate::cases::operations::manual;
 use crate::cases::tutorial::paste;
 use crate::cluster::{Cluster, IMAGE, WEB, WEB_2, feed, must_succeed, package};
 use crate::pod;
@@ -137,7 +136,7 @@ pub fn manifest(cluster: &Cluster) {
     site.start_plain_deployment();
     install_locks(&site.release, 3);
 
-    let text = manual::yaml("guides/sidecar.md", HEADING)
+    let text = include_str!("../../../../examples/sidecar/all.yaml")
         .replace(concat!("registry.example/redleader:", env!("CARGO_PKG_VERSION")), IMAGE)
         .replace("registry.example/my-app:1", WEB)
         .replace("my-app", &site.release.name);

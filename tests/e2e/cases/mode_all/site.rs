@@ -10,7 +10,6 @@ use crate::witness::Witness;
 use test_support::wait::wait_until;
 
 /// The heading of both examples.
-pub const HEADING: &str = "Serving on all replicas";
 
 /// The name of the Deployment and the Service without redleader.
 pub const PLAIN: &str = "plain";
@@ -25,7 +24,7 @@ pub struct Site<'a> {
 
 /// Returns the values of the manual's example.
 pub fn example_values() -> Value {
-    serde_saphyr::from_str(&manual::yaml("guides/modes.md", HEADING)).expect("the example is YAML")
+    serde_saphyr::from_str(&manual::yaml("guides/modes.md", "Serving on all replicas")).expect("the example is YAML")
 }
 
 impl<'a> Site<'a> {

@@ -17,7 +17,7 @@ use test_support::Released;
 use test_support::figures::figure;
 use test_support::wait::{boot_ms, eventually, wait_until};
 
-const GUIDE: &str = "guides/helm-chart.md";
+const GUIDE: &str = "guides/redis.md";
 const WAIT_FOR_NODES: &str = "kubectl rollout status statefulset/my-app-redleader-nodes --timeout=5m";
 const TTL: Duration = Duration::from_secs(8);
 

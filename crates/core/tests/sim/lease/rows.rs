@@ -123,10 +123,10 @@ const SHARED_ROWS: &[Row] = &[
     },
 ];
 
-/// The rows of the tables "Lease faults" and "Gaps on a Lease".
+/// The rows of the table "Gaps on a Lease".
 const LEASE_ROWS: &[Row] = &[
     Row {
-        fault: "An API server outage is within [the tolerance](timing.md#timers-and-defaults).",
+        fault: "An API server outage is within [the tolerance](docs/concepts/timing.md#timers-and-defaults).",
         gap: "None",
         world: |world, t| {
             let kind = world.rng.pick(&Outage::ALL);
@@ -581,18 +581,17 @@ fn every_replica_learns_of_a_successor_from_the_watch() {
 
 /// Returns the page's section on the faults of a Lease.
 pub fn documented_section(page: &str) -> &str {
-    let headings = ["Lease faults\n", "Gaps on a Lease\n"];
-    page.split("\n## ").find(|section| headings.iter().any(|heading| section.starts_with(*heading))).unwrap()
+    page.split("\n## ").find(|section| section.starts_with("Gaps on a Lease\n")).unwrap()
 }
 
 #[test]
 fn the_failure_table_has_the_rows_of_the_lease_worlds() {
     let pages = pages();
-    let all_rows: Vec<_> = pages.iter().flat_map(|page| documented(page)).collect();
+    let all_rows = documented(&pages);
     for Row { fault, gap, .. } in SHARED_ROWS {
         assert!(all_rows.iter().any(|row| row.0 == *fault && row.1.starts_with(gap)), "{fault} {gap}");
     }
-    let mut documented: Vec<_> = pages.iter().flat_map(|page| documented(documented_section(page))).collect();
+    let mut documented = documented(documented_section(&pages));
     let mut tested = Vec::from_iter(LEASE_ROWS.iter().map(|row| (row.fault, row.gap)));
     documented.sort_unstable();
     tested.sort_unstable();
