@@ -99,7 +99,7 @@ impl PlannedHandover {
 
     async fn wait_for_tasks(self) {
         let mut watch = self.watch.clone();
-        let request = loop {
+        let (ending, request) = loop {
             let leading = watch.leading().map(|belief| belief.token);
             let is_app_failing = self.findings.current().is_failing();
             let step = self.plan().advance(leading, is_app_failing, clock::now());
@@ -108,7 +108,7 @@ impl PlannedHandover {
                 Step::Idle => return,
                 Step::Proceed { ending, waited, request } => {
                     log(ending, waited);
-                    break request;
+                    break (ending, request);
                 }
                 // Each extend is a change too, so a suspension of the host cannot make this sleep last.
                 Step::Wait { until } => tokio::select! {
@@ -119,8 +119,10 @@ impl PlannedHandover {
             }
         };
 
-        if request.is_some() {
-            self.stay_ready.before_planned_step_down().await;
+        match (&request, ending) {
+            (None, _) => {}
+            (Some(_), Ending::AppFailed) => self.stay_ready.before_step_down_after_failure().await,
+            (Some(_), _) => self.stay_ready.before_planned_step_down().await,
         }
 
         // A shutdown sends its own request, and only has to be woken. An error means that the election has ended.
