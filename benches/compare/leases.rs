@@ -7,9 +7,9 @@ use rustix::process::Signal;
 
 use crate::numbers::{Taken, short, table};
 use crate::page::Text;
-use crate::process::mapped_kib;
+use crate::process::{mapped_kib, release_binary};
 use test_support::{
-    Account, Flavour, Replica, ReplicaOptions, Rng, Servers, binary, boot_ms, eventually, let_time_pass, scale, setting,
+    Account, Flavour, Replica, ReplicaOptions, Rng, Servers, boot_ms, eventually, let_time_pass, scale, setting,
 };
 
 const SIDES: [&str; 3] = ["redleader on Redis nodes", "redleader on a Lease", "client-go"];
@@ -106,9 +106,9 @@ impl Crowd {
     fn start(cluster: &Path, side: usize, count: usize, urls: Vec<String>) -> Self {
         let account = Account::new(cluster, &format!("side-{side}-{count}"));
         let peer = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/client-go/peer");
-        let launcher = account.launcher(&if side == 2 { peer } else { binary() });
+        let launcher = account.launcher(&if side == 2 { peer } else { release_binary() });
         let options = Box::new(move |name: &str| match side {
-            0 => ReplicaOptions::new("leases", name, &urls),
+            0 => ReplicaOptions::new("leases", name, &urls).binary(release_binary()),
             1 => Account::replica(&launcher, name, "127.0.0.1", 6443),
             _ => Account::replica(&launcher, name, "127.0.0.1", 6443).args(["--release"]),
         });

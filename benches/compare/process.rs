@@ -1,4 +1,13 @@
-//! The resource usage of a process, read from `/proc`.
+//! The measured binary, and the resource usage of a process, read from `/proc`.
+
+use std::path::PathBuf;
+
+use test_support::setting;
+
+/// Returns the static binary that a release ships.
+pub fn release_binary() -> PathBuf {
+    setting("REDLEADER_RELEASE_BIN").expect("scripts/bench names the binary").into()
+}
 
 /// Returns the CPU time of a process, in milliseconds.
 pub fn busy_ms(pid: u32) -> u64 {

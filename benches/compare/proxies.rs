@@ -4,9 +4,9 @@ use std::fmt;
 use std::process::Command;
 
 use crate::page::output_of;
-use crate::process::threads_busy_ms;
+use crate::process::{release_binary, threads_busy_ms};
 use crate::wrk::pin;
-use test_support::{Flavour, Port, Process, Replica, ReplicaOptions, SOON, Servers, TempDir, eventually, get, setting};
+use test_support::{Flavour, Port, Process, Replica, ReplicaOptions, SOON, Servers, TempDir, eventually, get};
 
 /// The app's response at `/`.
 pub const BODY: &str = "Hello, world!";
@@ -15,7 +15,6 @@ pub const BODY: &str = "Hello, world!";
 #[derive(Clone, Copy)]
 pub enum Program {
     Redleader,
-    LastRelease,
     Haproxy,
 }
 
@@ -60,7 +59,6 @@ impl Route {
 /// Each array has the leader first, or the HAProxy that is nearest to the app.
 pub struct Proxies {
     ours: [Sidecar; 2],
-    last: [Sidecar; 2],
     http: [Haproxy; 2],
     tcp: [Haproxy; 2],
     _servers: Servers,
@@ -70,9 +68,7 @@ impl Proxies {
     /// Starts all proxies on one CPU. Each `--proxy` needs its own port of the app, so `http` and `tcp` have one each.
     pub fn start(app_ports @ [app_http, app_tcp]: [&Port; 2], cpu: u32) -> Self {
         let servers = Servers::of(Flavour::Redis70, 3);
-        let start_pair = |variable| ["a", "b"].map(|identity| Sidecar::start(variable, identity, &servers, app_ports));
-        let ours = start_pair("REDLEADER_RELEASE_BIN");
-        let last = start_pair("REDLEADER_LAST_RELEASE_BIN");
+        let ours = ["a", "b"].map(|identity| Sidecar::start(identity, &servers, app_ports));
 
         let token = "http-request set-header Redleader-Token 1798761600000000";
         let http = Haproxy::in_front_of(app_http, &["mode http", "option forwardfor", token]);
@@ -80,8 +76,8 @@ impl Proxies {
         let tcp = Haproxy::in_front_of(app_tcp, &["mode tcp"]);
         let first_tcp = Haproxy::in_front_of(&tcp.port, &["mode tcp"]);
 
-        let proxies = Self { ours, last, http: [http, first_http], tcp: [tcp, first_tcp], _servers: servers };
-        proxies.sidecars().for_each(|sidecar| pin(sidecar.replica.pid(), cpu));
+        let proxies = Self { ours, http: [http, first_http], tcp: [tcp, first_tcp], _servers: servers };
+        proxies.ours.iter().for_each(|sidecar| pin(sidecar.replica.pid(), cpu));
         proxies.http.iter().chain(&proxies.tcp).for_each(|haproxy| pin(haproxy.process.pid(), cpu));
         proxies
     }
@@ -94,7 +90,6 @@ impl Proxies {
         let of_haproxy = |haproxy: &Haproxy| (haproxy.port.address(), haproxy.process.pid());
         let [leader, standby] = match (program, protocol) {
             (Program::Redleader, _) => self.ours.each_ref().map(of_sidecar),
-            (Program::LastRelease, _) => self.last.each_ref().map(of_sidecar),
             (Program::Haproxy, Protocol::Http) => self.http.each_ref().map(of_haproxy),
             (Program::Haproxy, Protocol::Tcp) => self.tcp.each_ref().map(of_haproxy),
         };
@@ -107,12 +102,8 @@ impl Proxies {
 
     /// Asserts that the routes have had their roles all the time.
     pub fn assert_same_leaders(&self) {
-        let elections: Vec<usize> = self.sidecars().map(|sidecar| sidecar.replica.logged("elected").len()).collect();
-        assert_eq!(elections, [1, 0, 1, 0], "the leader changed during the measurement");
-    }
-
-    fn sidecars(&self) -> impl Iterator<Item = &Sidecar> {
-        self.ours.iter().chain(&self.last)
+        let elections: Vec<usize> = self.ours.iter().map(|sidecar| sidecar.replica.logged("elected").len()).collect();
+        assert_eq!(elections, [1, 0], "the leader changed during the measurement");
     }
 }
 
@@ -153,13 +144,11 @@ struct Sidecar {
 }
 
 impl Sidecar {
-    /// Starts the binary that an environment variable names. Each binary has a lock of its own.
-    fn start(variable: &str, identity: &str, servers: &Servers, app_ports: [&Port; 2]) -> Self {
-        let binary = setting(variable).unwrap_or_else(|| panic!("scripts/bench sets {variable}"));
+    fn start(identity: &str, servers: &Servers, app_ports: [&Port; 2]) -> Self {
         let [http, tcp, peer] = [(); 3].map(|()| Port::claim());
         let [app_http, app_tcp] = app_ports.map(Port::address);
         let proxies = format!("http:{}={app_http},tcp:{}={app_tcp}", http.address(), tcp.address());
-        let options = ReplicaOptions::new(variable, identity, &servers.urls()).binary(binary.into());
+        let options = ReplicaOptions::new("proxy", identity, &servers.urls()).binary(release_binary());
         let replica = options.args(["--proxy", &proxies, "--peer-address", &peer.address()]).start();
         wait_for_app(&http);
         Self { replica, http, tcp, _peer: peer }

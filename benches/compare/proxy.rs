@@ -4,7 +4,7 @@ use crate::numbers::{number_of_runs, short, table};
 use crate::page::Text;
 use crate::proxies::{BODY, Haproxy, Path, Program, Protocol, Proxies, Role, Route, version};
 use crate::wrk::{Reuse, Traffic, pin, two_cpus};
-use test_support::{Port, Released, percentile, scale};
+use test_support::{Port, percentile, scale};
 
 const CONNECTIONS: u32 = 32;
 /// The duration of one run.
@@ -16,8 +16,6 @@ const PATHS: [(Path, Reuse); 4] = [
     (Path(Protocol::Http, Role::Standby), Reuse::KeepAlive),
     (Path(Protocol::Tcp, Role::Leader), Reuse::KeepAlive),
 ];
-/// The index of the path through a standby.
-const STANDBY: usize = 2;
 
 /// A route to the app, and its results so far.
 struct Contender {
@@ -74,7 +72,6 @@ pub fn measure() -> Text {
     let contender = |program, (path, reuse)| Contender::new(proxies.route(program, path), reuse);
     let mut direct = Contender::new(Route { address: app.port.address(), pids: Vec::new() }, Reuse::KeepAlive);
     let mut pairs = PATHS.map(|path| [Program::Redleader, Program::Haproxy].map(|program| contender(program, path)));
-    let mut last_release = contender(Program::LastRelease, PATHS[STANDBY]);
 
     let runs = number_of_runs(scale().pick(5, 25));
     for turn in 0..runs {
@@ -85,10 +82,8 @@ pub fn measure() -> Text {
                 pair[at].take_turn(cpus, direct.runs[turn].latency_us);
             }
         }
-        last_release.take_turn(cpus, direct.runs[turn].latency_us);
     }
     proxies.assert_same_leaders();
-    println!("{}", against_last_release(&pairs[STANDBY][0], &last_release));
     Text { title: "Comparison with HAProxy", headline: headline(&pairs[0]), body: body(&direct, &pairs) }
 }
 
@@ -114,13 +109,6 @@ fn compared(pairs: &[[Contender; 2]], figure: Figure) -> String {
     };
     let lines: Vec<_> = PATHS.into_iter().zip(pairs).map(line).collect();
     table(&["path", "redleader", "HAProxy", "ratio", "ratio in single runs"], &lines)
-}
-
-/// Compares the throughput through a standby with that of the newest release.
-fn against_last_release(ours: &Contender, last: &Contender) -> String {
-    let [ours, last] = [ours, last].map(|contender| contender.median(|run| run.per_second));
-    let line = vec!["`http`, standby, keep-alive".to_owned(), short(ours), short(last), format!("{:.2}", ours / last)];
-    table(&["path", "redleader", &format!("redleader {}", Released::newest().version), "ratio"], &[line])
 }
 
 fn body(direct: &Contender, pairs: &[[Contender; 2]]) -> String {

@@ -6,7 +6,7 @@ use crate::numbers::{number_of_runs, short, table};
 use crate::page::Text;
 use crate::proxies::{BODY, Path, Program, Protocol, Proxies, Role, Route, version};
 use crate::wrk::{Load, Reuse, Traffic, pin, two_cpus};
-use test_support::{Nginx, Port, Released, percentile, scale};
+use test_support::{Nginx, Port, percentile, scale};
 
 const KIB: usize = 1024;
 const MIB: usize = 1024 * KIB;
@@ -33,7 +33,7 @@ const DOWNLOADS: [(&str, Traffic); 2] =
 
 const ON_LEADER: [Path; 2] = [Path(Protocol::Http, Role::Leader), Path(Protocol::Tcp, Role::Leader)];
 const ON_STANDBY: [Path; 2] = [Path(Protocol::Http, Role::Standby), Path(Protocol::Tcp, Role::Standby)];
-const ALL: [Program; 3] = [Program::Redleader, Program::Haproxy, Program::LastRelease];
+const PROGRAMS: [Program; 2] = [Program::Redleader, Program::Haproxy];
 
 /// The running servers, and the way to take turns on them.
 struct Bench {
@@ -45,12 +45,11 @@ struct Bench {
 
 impl Bench {
     /// Returns each program's median of a figure. The order alternates, because the host's load may drift.
-    fn medians<const N: usize>(&self, programs: [Program; N], path: Path, figure: impl Fn(&Route) -> f64) -> [f64; N] {
-        let mut samples = programs.map(|_| Vec::new());
+    fn medians(&self, path: Path, figure: impl Fn(&Route) -> f64) -> [f64; 2] {
+        let mut samples = PROGRAMS.map(|_| Vec::new());
         for turn in 0..self.runs {
-            for place in 0..N {
-                let at = if turn % 2 == 0 { place } else { N - 1 - place };
-                samples[at].push(figure(&self.proxies.route(programs[at], path)));
+            for at in [turn % 2, 1 - turn % 2] {
+                samples[at].push(figure(&self.proxies.route(PROGRAMS[at], path)));
             }
         }
         samples.map(|samples| percentile(&samples, 50).unwrap())
@@ -80,7 +79,7 @@ impl Bench {
         let row = |(path, reuse): (Path, Reuse)| {
             let ratios = KINDS.map(|(_, traffic)| {
                 let cpu_us = |route: &Route| self.cpu_us(route, Traffic { reuse, ..traffic });
-                let [ours, theirs] = self.medians([Program::Redleader, Program::Haproxy], path, cpu_us);
+                let [ours, theirs] = self.medians(path, cpu_us);
                 format!("{:.2}", ours / theirs)
             });
             [&[format!("{path}{}", reuse.suffix())][..], &ratios].concat()
@@ -90,19 +89,17 @@ impl Bench {
     }
 }
 
-/// The medians of one figure, in the order of [`ALL`].
+/// The medians of one figure, in the order of [`PROGRAMS`].
 struct Comparison {
     name: String,
-    medians: [f64; 3],
+    medians: [f64; 2],
 }
 
 fn compared(first_column: &str, comparisons: &[Comparison]) -> String {
-    let last = Released::newest().version;
-    let row = |Comparison { name, medians: medians @ [ours, haproxy, released] }: &Comparison| {
-        let ratios = [haproxy, released].map(|theirs| format!("{:.2}", ours / theirs));
-        [&[name.clone()][..], &medians.map(short), &ratios].concat()
+    let row = |Comparison { name, medians: [ours, haproxy] }: &Comparison| {
+        vec![name.clone(), short(*ours), short(*haproxy), format!("{:.2}", ours / haproxy)]
     };
-    let head = [first_column, "redleader", "HAProxy", last, "ratio to HAProxy", &format!("ratio to {last}")];
+    let head = [first_column, "redleader", "HAProxy", "ratio"];
     table(&head, &comparisons.iter().map(row).collect::<Vec<_>>())
 }
 
@@ -140,7 +137,7 @@ pub fn measure() -> Text {
     let mut cpu = Vec::new();
     for path in ON_LEADER {
         for (kind, traffic) in KINDS {
-            let medians = bench.medians(ALL, path, |route| bench.cpu_us(route, traffic));
+            let medians = bench.medians(path, |route| bench.cpu_us(route, traffic));
             cpu.push(Comparison { name: format!("{path}, {kind}"), medians });
         }
     }
@@ -148,14 +145,14 @@ pub fn measure() -> Text {
     let mut latency = Vec::new();
     for (setting, downloads) in DOWNLOADS {
         for path in ON_LEADER {
-            let medians = bench.medians(ALL, path, |route| bench.alongside_downloads(route, "/1k", downloads).p50_us);
+            let medians = bench.medians(path, |route| bench.alongside_downloads(route, "/1k", downloads).p50_us);
             latency.push(Comparison { name: format!("{path}, {setting}"), medians });
         }
     }
 
     let (_, with_sendfile) = DOWNLOADS[0];
     let tail_latency = ON_LEADER.map(|path| {
-        let medians = bench.medians(ALL, path, |route| bench.alongside_downloads(route, "/8k", with_sendfile).p99_us);
+        let medians = bench.medians(path, |route| bench.alongside_downloads(route, "/8k", with_sendfile).p99_us);
         Comparison { name: path.to_string(), medians }
     });
 
@@ -163,7 +160,7 @@ pub fn measure() -> Text {
     bench.proxies.assert_same_leaders();
 
     let ratio = |name: &str| {
-        let [ours, haproxy, _] = cpu.iter().find(|comparison| comparison.name == name).unwrap().medians;
+        let [ours, haproxy] = cpu.iter().find(|comparison| comparison.name == name).unwrap().medians;
         ours / haproxy
     };
     let headline = format!(

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::events::{self, GATED, LABEL, LOST, Mode};
+use super::events::{self, LABEL, LOST, Mode, STAYS_READY};
 use super::gated::app::{AS_IN_README, App, GRACE};
 use super::proxy::handovers::PROXY;
 use super::unreachable::second_node;
@@ -35,7 +35,7 @@ fn take_turn() -> MutexGuard<'static, ()> {
 
 /// Measures one install while the other waits for its leader to age, which takes most of the time.
 fn both_installs(cluster: &Cluster) {
-    in_parallel([LABEL, GATED], |mode| all_events(cluster, &mode));
+    in_parallel([LABEL, STAYS_READY], |mode| all_events(cluster, &mode));
 }
 
 fn all_events(cluster: &Cluster, mode: &Mode) {
@@ -75,7 +75,7 @@ fn all_events(cluster: &Cluster, mode: &Mode) {
 }
 
 fn node_lost(cluster: &Cluster) {
-    for mode in [LABEL, GATED] {
+    for mode in [LABEL, STAYS_READY] {
         let values = [mode.values, &[AS_IN_README, PROXY]].concat();
         let placed = second_node::install(cluster, &format!("downtimes-{}", mode.name), REPLICAS, &values);
         let mut subject = Subject::new(placed.app);

@@ -89,6 +89,7 @@ pub const LEASE: Mode =
 pub const GATE: Mode =
     Mode { name: "gate", values: &["mode=gate", "app.port=8080"], events_in_ci: &[RESIGN, DELETE], ..READINESS };
 pub const GATED: Mode = Mode { name: "gated", values: &[shared::GATED, PROBE], ..READINESS };
+pub const STAYS_READY: Mode = Mode { values: &[shared::STAYS_READY, PROBE], ..GATED };
 pub const WRAP: Mode = Mode {
     name: "wrap",
     values: &["mode=label", "wrap.enabled=true", "app.port=8080", "app.command={/web}"],
