@@ -9,8 +9,6 @@ use crate::release::{LONG, Release};
 use crate::witness::Witness;
 use test_support::wait::wait_until;
 
-/// The heading of both examples.
-
 /// The name of the Deployment and the Service without redleader.
 pub const PLAIN: &str = "plain";
 
