@@ -22,6 +22,7 @@ use apps::{App, CHEAP_PUSHES, Store};
 use test_support::Repeated;
 use test_support::figures::figure;
 use test_support::fixed_rate::FixedRate;
+use test_support::markdown::code_block;
 use test_support::wait::eventually;
 
 pub const CASES: &[Case] = &[
@@ -88,10 +89,8 @@ fn behind_a_gateway(cluster: &Cluster) {
 
 fn on_one_node(cluster: &Cluster) {
     let mut release = prepare(cluster, "recipe-read-write-once", App::Pushgateway, &[ONE_NODE]);
-    let guide = include_str!("../../../docs/guides/process-wrapper.md");
-    let values =
-        guide.split("```").find_map(|block| block.strip_prefix("yaml\n").filter(|it| it.contains("podAffinity")));
-    release.add_values_file(&values.expect("the guide's values").replace("my-app", &release.name));
+    let values = code_block("docs/guides/process-wrapper.md", "Where the data lives", "yaml");
+    release.add_values_file(&values.replace("my-app", &release.name));
     let traefik = Traefik::in_front_of(&mut release);
     let pods = cluster.getter(&release.pods_path("replica"));
     let nodes = Repeated::start(Duration::from_millis(500), move |nodes: &mut BTreeSet<String>| {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::wrapper::environments::{Job, Nodes, PASSWORD, SystemdHost, block};
+use crate::wrapper::environments::{Job, Nodes, PASSWORD, SystemdHost, documented_container, documented_unit};
 use test_support::witness::{Witness, exists};
 use test_support::{
     LONG, Port, Process, ReplicaOptions, Servers, TempDir, binary, boot_micros, boot_ms, eventually, figure,
@@ -51,7 +51,7 @@ const FAILURES: usize = 20;
 #[ignore = "needs root"]
 fn the_documented_systemd_unit_outlasts_a_failing_job_as_root() {
     let (nodes, job) = (Nodes::start(Some(PASSWORD)), Job::failing(FAILURES));
-    let unit = nodes.in_place(&block("ini")).replace("rediss://", "redis://");
+    let unit = nodes.in_place(&documented_unit()).replace("rediss://", "redis://");
     let hosts = ["f1", "f2"].map(|name| SystemdHost::boot(name, &unit, &job));
     job.works(0);
     let restarts = hosts.each_ref().map(|host| host.property("NRestarts").parse::<usize>().unwrap());
@@ -95,7 +95,7 @@ fn is_restarted(policy: &str, code: i32) -> bool {
 fn the_documented_compose_file_outlasts_a_failing_job() {
     let (nodes, job) = (Nodes::start(None), Job::failing(scale().pick(FAILURES / 2, FAILURES)));
     let (_programs, path) = programs(&job);
-    let file = nodes.in_place(&block("yaml"));
+    let file = nodes.in_place(&documented_container("yaml"));
     let of_service =
         |key: &str| file.lines().find_map(|line| line.strip_prefix("    ")?.strip_prefix(key)).map(str::trim);
     let policy = of_service("restart:").unwrap_or("no");
@@ -105,7 +105,7 @@ fn the_documented_compose_file_outlasts_a_failing_job() {
     let environment = file.lines().filter_map(|line| line.trim().strip_prefix("REDLEADER_")?.split_once(": "));
     let environment: Vec<(String, &str)> =
         environment.map(|(name, value)| (format!("REDLEADER_{name}"), value)).collect();
-    let image = block("dockerfile");
+    let image = documented_container("dockerfile");
     let entry = image.lines().find_map(|line| line.strip_prefix("ENTRYPOINT ")).unwrap();
     let entry: Vec<String> = serde_json::from_str(entry).unwrap();
 

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use super::documented::{example, search_path};
 use crate::kubernetes::chart_hooks::{add_deployment, controlled_by};
-use crate::wrapper::environments::{Job, Nodes, PASSWORD, SystemdHost, block};
+use crate::wrapper::environments::{Job, Nodes, PASSWORD, SystemdHost, documented_unit};
 use test_support::{FakeKubernetes, LONG, Process, Servers, pod_path, run, wait_until};
 
 const HOSTS: &str = "docs/guides/systemd-and-cron.md";
@@ -63,7 +63,7 @@ fn each_job_of_the_documented_crontab_runs_on_one_of_three_hosts() {
 fn a_second_documented_unit_starts_on_the_same_host_as_root() {
     let nodes = Nodes::start(Some(PASSWORD));
     let timers = SHORT_TIMERS.map(|(name, value)| format!("Environment={name}={value}\n")).concat();
-    let unit = format!("{}[Service]\n{timers}", nodes.in_place(&block("ini")));
+    let unit = format!("{}[Service]\n{timers}", nodes.in_place(&documented_unit()));
     let first = Job::new();
     let host = SystemdHost::boot("s1", &unit, &first);
     first.works(0);

@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use rustix::process::Signal;
 
+use test_support::markdown::code_block;
 use test_support::witness::{children, exists, signal};
 use test_support::{
     Flavour, LONG, Process, SERVER_LOCALE, Server, ServerOptions, TempDir, assert_safe, binary, boot_micros, boot_ms,
@@ -15,15 +16,14 @@ use test_support::{
 
 pub const PASSWORD: &str = "S3cr3tT0ken";
 
-/// Returns the page's code block in this language.
-pub fn block(language: &str) -> String {
-    let page = ["docs/guides/process-wrapper.md", "docs/guides/systemd-and-cron.md"]
-        .map(|path| std::fs::read_to_string(path).unwrap())
-        .concat();
-    // The sections before this one are about the chart.
-    let (_, page) = page.split_once("## Running in a container\n").expect("the page has the heading");
-    let (_, rest) = page.split_once(&format!("```{language}\n")).expect("the page has the code block");
-    rest.split_once("```").expect("the code block is closed").0.to_owned()
+/// Returns the guide's systemd unit.
+pub fn documented_unit() -> String {
+    code_block("docs/guides/systemd-and-cron.md", "Running a systemd service", "ini")
+}
+
+/// Returns the guide's Dockerfile or Compose file, by the language of its code block.
+pub fn documented_container(language: &str) -> String {
+    code_block("docs/guides/process-wrapper.md", "Running in a container", language)
 }
 
 /// The nodes that replace those of the page. They use Unix sockets, because each host has its own network namespace.
@@ -241,7 +241,7 @@ fn first_process(unshare: &Process) -> u32 {
 #[ignore = "needs root"]
 fn the_documented_systemd_unit_runs_the_job_on_one_of_two_hosts_as_root() {
     let (nodes, job) = (Nodes::start(Some(PASSWORD)), Job::new());
-    let unit = nodes.in_place(&block("ini")).replace("rediss://", "redis://");
+    let unit = nodes.in_place(&documented_unit()).replace("rediss://", "redis://");
     let hosts = ["m1", "m2"].map(|name| SystemdHost::boot(name, &unit, &job));
     let named = |name: &str| hosts.iter().find(|host| host.name == name).expect("a known host");
     let (token, first) = job.works(0);
@@ -281,7 +281,7 @@ fn the_documented_systemd_unit_runs_the_job_on_one_of_two_hosts_as_root() {
 fn a_killed_unit_with_a_delegated_cgroup_releases_its_lock_as_root() {
     let (nodes, job) = (Nodes::start(Some(PASSWORD)), Job::new());
     let log = job.path().join("log");
-    let unit = nodes.in_place(&block("ini")).replace("rediss://", "redis://");
+    let unit = nodes.in_place(&documented_unit()).replace("rediss://", "redis://");
     // Without a restart, only ExecStopPost can release the lock.
     let unit = format!("{unit}[Service]\nDelegate=yes\nRestart=no\nStandardOutput=append:{}\n", log.display());
     let host = SystemdHost::boot("d1", &unit, &job);
@@ -306,7 +306,7 @@ fn the_documented_hardened_unit_runs_its_job_as_root() {
     // The unit allows no Unix sockets, so its node runs on the host itself.
     let here = "Environment=REDLEADER_REDIS=redis://127.0.0.1:6379 REDLEADER_TTL=2s REDLEADER_NODE_TIMEOUT=400ms\n\
                 ExecStart=\nExecStart=/usr/local/bin/redleader run -- sh -c 'setsid sleep 600 & echo works; wait'\n";
-    let (job, unit) = (Job::new(), block("ini"));
+    let (job, unit) = (Job::new(), documented_unit());
     let log = job.path().join("log");
     let stricter = "ProcSubset=pid\nRestrictAddressFamilies=\nRestrictAddressFamilies=AF_INET AF_INET6\n";
     let unit = format!("{unit}{hardening}{stricter}{here}StandardOutput=append:{}\n", log.display());
@@ -341,7 +341,7 @@ struct Image {
 impl Image {
     fn build(job: &Job) -> Self {
         let (store, context) = (TempDir::new(), TempDir::new());
-        context.write("Dockerfile", &block("dockerfile"));
+        context.write("Dockerfile", &documented_container("dockerfile"));
         std::fs::copy(binary(), context.join("redleader")).unwrap();
         job.write(&context.join("my-job"));
         let image = Self { store, root: PathBuf::new(), entry: Vec::new() };
@@ -390,7 +390,7 @@ impl Image {
 fn the_documented_image_runs_the_job_in_one_of_its_containers_as_root() {
     let (nodes, job) = (Nodes::start(None), Job::new());
     let image = Image::build(&job);
-    let yaml = nodes.in_place(&block("yaml"));
+    let yaml = nodes.in_place(&documented_container("yaml"));
     let environment = yaml.lines().filter_map(|line| line.trim().strip_prefix("REDLEADER_"));
     let environment: Vec<String> =
         environment.map(|line| format!("REDLEADER_{}", line.replacen(": ", "=", 1))).collect();
