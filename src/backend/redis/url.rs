@@ -269,8 +269,8 @@ impl NodeUrl {
         }
     }
 
-    /// Lets the node vote even if a failover behind its address would be undetectable (docs/guides/single-redis.md). After
-    /// such a failover there can be two leaders for up to one TTL.
+    /// Lets the node vote even if a failover behind its address would be undetectable (docs/guides/single-redis.md).
+    /// After such a failover there can be two leaders for up to one TTL.
     #[must_use]
     pub const fn allow_unseen_failover(mut self) -> Self {
         self.may_fail_over_unseen = true;

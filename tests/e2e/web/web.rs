@@ -1,7 +1,7 @@
 //! A small test app that answers every request with its name, and supports HTTP/1.1 keep-alive.
 //!
-//! Most paths ignore leadership. `/leader-only` follows the advice in docs/guides/without-the-proxy.md: the app closes those
-//! connections as soon as its replica stops leading, so that clients reconnect to the leader.
+//! Most paths ignore leadership. `/leader-only` follows the advice in docs/guides/without-the-proxy.md:
+//! the app closes those connections as soon as its replica stops leading, so that clients reconnect to the leader.
 //!
 //! It listens on port 8080, and handles SIGTERM itself because it runs as PID 1. With the argument `slow` it opens the
 //! port after 25 s, with `crashing` it never does, and with `stubborn` it ignores SIGTERM.
