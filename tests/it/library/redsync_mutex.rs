@@ -14,6 +14,12 @@ fn wait_until_free(servers: &Servers, key: &str, what: &str) {
     wait_until(what, ms(5000), || servers.values(key) == [None, None, None]);
 }
 
+/// Waits for the slowest node, because an operation returns as soon as a quorum has granted it.
+#[track_caller]
+fn wait_until_on_all_nodes(servers: &Servers, key: &str, value: &str) {
+    wait_until("every node has the value", ms(5000), || servers.holding(key, value) == 3);
+}
+
 #[test]
 #[ignore = "needs redis"]
 fn the_key_is_the_name_the_value_16_random_bytes_and_the_expiry_8_s() {
@@ -31,7 +37,7 @@ fn the_key_is_the_name_the_value_16_random_bytes_and_the_expiry_8_s() {
         assert_eq!(value.len(), 24);
         use base64::Engine as _;
         assert_eq!(base64::engine::general_purpose::STANDARD.decode(&value).unwrap().len(), 16);
-        assert_eq!(servers.values(name), [(); 3].map(|()| Some(value.clone())));
+        wait_until_on_all_nodes(&servers, name, &value);
         let read = boot_ms();
         for pttl in pttls(&servers, name) {
             let pttl = u64::try_from(pttl).unwrap();
@@ -48,11 +54,12 @@ fn the_key_is_the_name_the_value_16_random_bytes_and_the_expiry_8_s() {
         assert!(mutex.valid_for() <= ms(validity) && mutex.valid_for() > ms(0));
         wait(mutex.valid()).unwrap();
         wait(mutex.unlock()).unwrap();
-        assert_eq!(servers.values(name), [None, None, None]);
+        wait_until_free(&servers, name, "the unlock reaches every node");
         assert_eq!((mutex.until(), mutex.value()), (None, Some(value.as_str())));
         wait(mutex.lock()).unwrap();
         assert_ne!(mutex.value(), Some(value.as_str()), "a value is used once");
         wait(mutex.unlock()).unwrap();
+        wait_until_free(&servers, name, "the second unlock reaches every node");
     }
     for server in servers.iter() {
         assert_eq!(server.cli(&["DBSIZE"]).int(), Some(0), "no keys are left");
@@ -252,7 +259,7 @@ fn a_holder_reports_a_loss_and_its_reason() {
     // The key is overwritten on two nodes, which the next extend detects.
     let holder = wait(redsync.lock("job", options.clone())).unwrap();
     assert!(!holder.is_lost() && holder.name() == "job");
-    assert_eq!(servers.holding("job", holder.value()), 3);
+    wait_until_on_all_nodes(&servers, "job", holder.value());
     for server in &servers[..2] {
         server.cli(&["SET", "job", "theirs"]);
     }
