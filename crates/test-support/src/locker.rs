@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use redleader::redsync::{MutexError, Options, Redsync};
 
-use crate::{Monitor, MonitorLine, Server, Servers, boot_ms, eventually};
+use crate::{Monitor, MonitorLine, Server, Servers, boot_ms, eventually, wait_until};
 
 /// A timeout far above every bound that a test asserts.
 pub const PATIENCE: Duration = Duration::from_secs(20);
@@ -19,6 +19,12 @@ pub fn three_nodes() -> (Servers, Redsync) {
     let servers = Servers::start(3);
     let redsync = connected(&servers);
     (servers, redsync)
+}
+
+/// Waits for the slowest node, because an operation returns as soon as a quorum has granted it.
+#[track_caller]
+pub fn wait_until_on_all_nodes(servers: &Servers, key: &str, value: &str) {
+    wait_until("every node has the value", ms(5000), || servers.holding(key, value) == servers.len());
 }
 
 /// Creates a `Redsync` whose connections are already open, so that the first try does not have to connect.

@@ -4,7 +4,9 @@ use std::thread;
 
 use redleader::redsync::{Loss, MutexError, Options, Redsync, SetupError};
 
-use test_support::locker::{PATIENCE, connected, ms, poll_once, pttls, requests, summarise, three_nodes, timed, wait};
+use test_support::locker::{
+    PATIENCE, connected, ms, poll_once, pttls, requests, summarise, three_nodes, timed, wait, wait_until_on_all_nodes,
+};
 use test_support::{
     Data, Direction, Mode, Proxy, Servers, assert_safe, boot_ms, example, let_time_pass, run, stays_true, wait_until,
 };
@@ -12,12 +14,6 @@ use test_support::{
 #[track_caller]
 fn wait_until_free(servers: &Servers, key: &str, what: &str) {
     wait_until(what, ms(5000), || servers.values(key) == [None, None, None]);
-}
-
-/// Waits for the slowest node, because an operation returns as soon as a quorum has granted it.
-#[track_caller]
-fn wait_until_on_all_nodes(servers: &Servers, key: &str, value: &str) {
-    wait_until("every node has the value", ms(5000), || servers.holding(key, value) == 3);
 }
 
 #[test]
@@ -314,7 +310,7 @@ fn a_guard_unlocks_on_every_way_out() {
     let (servers, redsync) = three_nodes();
     let mut mutex = redsync.mutex("job").with(Options::new().expiry(ms(60_000)));
     let mut guard = wait(mutex.guard()).unwrap();
-    assert_eq!(servers.holding("job", guard.value().unwrap()), 3);
+    wait_until_on_all_nodes(&servers, "job", guard.value().unwrap());
     wait(guard.extend()).unwrap();
     wait(guard.unlock()).unwrap();
     assert_eq!(servers.values("job"), [None, None, None]);

@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex as StdMutex};
 
 use redleader::redsync::{Options, Redsync};
 
-use test_support::locker::{failed_tries, ms, pttls, requests, summarise, three_nodes, timed, wait};
+use test_support::locker::{
+    failed_tries, ms, pttls, requests, summarise, three_nodes, timed, wait, wait_until_on_all_nodes,
+};
 use test_support::{Flavour, MonitorLine, SOON, Server, ServerOptions, wait_until};
 
 fn sets(lines: &[MonitorLine]) -> Vec<u64> {
@@ -152,7 +154,7 @@ fn value_extends_and_unlocks_a_lock_of_somebody_else_and_a_lock_replaces_it() {
     assert_eq!(servers.values("job"), [None, None, None]);
     wait(restarted.lock()).unwrap();
     assert_ne!(restarted.value(), Some(value.as_str()));
-    assert_eq!(servers.holding("job", restarted.value().unwrap()), 3);
+    wait_until_on_all_nodes(&servers, "job", restarted.value().unwrap());
     let mut stranger = redsync.mutex("job").with(Options::new().value("wrong"));
     assert_eq!(summarise(wait(stranger.unlock()), &redsync), "taken 012");
     assert_eq!(servers.holding("job", restarted.value().unwrap()), 3);
@@ -170,7 +172,7 @@ fn the_value_function_is_called_once_per_lock_and_its_error_sends_no_request() {
     });
     let mut mutex = redsync.mutex("job").with(options.timeout_factor(0.5));
     wait(mutex.lock()).unwrap();
-    assert_eq!(servers.holding("job", "value-0"), 3);
+    wait_until_on_all_nodes(&servers, "job", "value-0");
     wait(mutex.lock()).unwrap_err();
     assert_eq!(calls.load(Ordering::SeqCst), 2, "expected one call per lock, not per try");
     assert_eq!(mutex.value(), Some("value-0"), "a failed lock keeps the old value");
