@@ -35,7 +35,7 @@ pub fn heal(world: &mut World, undo: Undo) -> bool {
         Undo::Nothing => {}
         Undo::Fill(slot) => world.fill(slot),
         Undo::Continue(slot) => {
-            world.at(slot).cont();
+            world.at(slot).resume();
             world.slots[slot].state = State::Running;
         }
         Undo::Start(nodes, data) => world.start_nodes(&nodes, data),

@@ -56,7 +56,7 @@ fn fifty_candidates_never_have_two_leaders_nor_none_for_long() {
         for step in 0..scale().pick(20, 10_000) {
             let_time_pass("until the next fault", ms(rng.between(timers.ttl / 20, timers.ttl / 3)));
             for (slot, _) in stopped.extract_if(.., |_, until| *until <= step) {
-                candidates.replica(slot).cont();
+                candidates.replica(slot).resume();
             }
             if step % 15 == 5 {
                 servers[rng.index(5)].restart(*rng.pick(&[Data::Lost, Data::Kept]));
@@ -73,7 +73,7 @@ fn fifty_candidates_never_have_two_leaders_nor_none_for_long() {
                 candidates.replace(slot, *rng.pick(&[End::Kill, End::Term]));
             }
         }
-        stopped.keys().for_each(|slot| candidates.replica(*slot).cont());
+        stopped.keys().for_each(|slot| candidates.replica(*slot).resume());
         eventually("a candidate leads after the faults", PATIENCE, || {
             candidates.leader().filter(|led| candidates.replica(led.slot).leads())
         });

@@ -19,7 +19,7 @@ use super::metrics::{find, samples, value};
 use super::network::Network;
 use super::ports::Port;
 use super::process::{Line, Output, Process, lock, run};
-use super::wait::{boot_ms, eventually, wait_until};
+use super::wait::{SOON, boot_ms, eventually, wait_until};
 use crate::figures::setting;
 
 /// Returns an executable that runs redleader with one mutant of `redleader_core::mutant`. `make test-all` builds the
@@ -407,6 +407,16 @@ impl Replica {
         self.process.signal(Signal::CONT);
     }
 
+    /// Like [`Self::cont`], but waits until the log has the end of a leadership that expired during the stop. Without
+    /// that line, a SIGKILL that follows at once would count as the end, long after the successor's election.
+    #[track_caller]
+    pub fn resume(&self) {
+        self.cont();
+        wait_until("the resumed replica still leads, or has logged its step-down", SOON, || {
+            !self.has_open_term() || self.leads()
+        });
+    }
+
     /// Returns true between [`Self::stop`] and [`Self::cont`].
     pub fn is_stopped(&self) -> bool {
         lock(&self.stopped_at).is_some()
@@ -459,7 +469,12 @@ impl Replica {
     /// Returns true if it exited with code 0 without logging the end of a leadership.
     pub fn has_truncated_log(&self) -> bool {
         let is_clean_exit = !self.is_running() && self.wait_exit(Duration::from_secs(10)) == 0;
-        is_clean_exit && terms(&self.identity, &self.log(), None).iter().any(|term| term.end.is_none())
+        is_clean_exit && self.has_open_term()
+    }
+
+    /// Returns true if the log has an election without the end of that leadership.
+    fn has_open_term(&self) -> bool {
+        terms(&self.identity, &self.log(), None).iter().any(|term| term.end.is_none())
     }
 
     /// Returns the replica's leaderships so far, for the checker.
