@@ -5,7 +5,9 @@ use std::time::Duration;
 use rustix::process::Signal;
 use test_support::executions::{self, Execution};
 use test_support::python_client::python;
-use test_support::{HttpConnection, Process, SOON, Servers, assert_safe, boot_ms, eventually, figure, wait_until};
+use test_support::{
+    HttpConnection, Process, SOON, Servers, assert_safe, boot_ms, eventually, figure, stays_true, wait_until,
+};
 
 use crate::callers::{Post, at_fixed_rate};
 use crate::diagnosis::{resign_and_wait, status_page, unwrapped};
@@ -135,6 +137,25 @@ fn a_job_finishes_at_a_deletion_and_at_sigterm() {
         callers.finish_without_failure();
         assert_eq!(site.pods[0].sidecar.wait_exit(SOON), 0);
     }
+}
+
+#[test]
+#[ignore = "needs go, python-libraries"]
+fn a_job_finishes_if_the_hook_of_the_sidecar_begins_after_the_routing_delay() {
+    let site = Site::start(&["--routing-delay", "0s"], JOB);
+    let leader = &site.pods[0];
+
+    std::thread::scope(|scope| {
+        let app_hook = scope.spawn(|| {
+            leader.wait_until_drained();
+            leader.app().signal(Signal::TERM);
+        });
+        stays_true("the app's hook waits", Duration::from_millis(500), || !app_hook.is_finished());
+
+        leader.command(&["drain", "--handover"]);
+    });
+
+    site.assert_finished();
 }
 
 #[test]

@@ -23,32 +23,23 @@ static WAITS: Semaphore = Semaphore::const_new(64);
 
 /// Serves `/drained`, for the app's container. It changes nothing, because `--listen` is unauthenticated.
 pub(super) async fn drained(State(endpoints): State<Arc<Endpoints>>) -> Response {
-    limited(wait(&endpoints)).await
+    limited(async {
+        tokio::join!(announced(&endpoints), sleep(endpoints.routing_delay));
+        handover_ended(&endpoints).await
+    })
+    .await
 }
 
 /// Serves `/finished`, for the container of a gated app. It answers as soon as no task keeps the replica leading and
 /// the pod does not stay Ready, because only the app's SIGTERM ends the connections that bypass the proxy.
 pub(super) async fn finished(State(endpoints): State<Arc<Endpoints>>) -> Response {
-    let stay_ready = &endpoints.planned_handover.stay_ready;
     limited(async {
-        // The kubelet starts the hooks of both containers together, so the handover may not be announced yet.
-        let announcement = while_true(&endpoints, |leadership, now| {
-            let token = endpoints.watch.leading().map(|belief| belief.token);
-            let may_wait = |token| stay_ready.is_enabled() || endpoints.planned_handover.has_tasks(token);
-            token.is_some_and(may_wait) && endpoints.finish_time_left(leadership, now).is_none()
-        });
-        tokio::select! {
-            () = announcement => {}
-            // The kubelet also runs the hook before it restarts a failed app, and then no handover is planned.
-            () = endpoints.findings.failure() => {}
-            () = sleep(ANNOUNCED_WITHIN) => {}
-        }
-
+        announced(&endpoints).await;
         while_true(&endpoints, |leadership, now| endpoints.finish_time_left(leadership, now).is_some()).await;
 
         // The pod is Ready only while the app runs.
         tokio::select! {
-            () = stay_ready.ended() => {}
+            () = endpoints.planned_handover.stay_ready.ended() => {}
             () = endpoints.findings.failure() => {}
         }
         state(&endpoints)
@@ -59,6 +50,29 @@ pub(super) async fn finished(State(endpoints): State<Arc<Endpoints>>) -> Respons
 /// Answers after the routing delay, and not before a planned handover or a step-down has ended.
 pub(super) async fn wait(endpoints: &Endpoints) -> Response {
     sleep(endpoints.routing_delay).await;
+    handover_ended(endpoints).await
+}
+
+/// Waits for the sidecar's hook to announce a handover that needs the app. The kubelet starts the hooks of both
+/// containers together, so the app's can come first.
+async fn announced(endpoints: &Endpoints) {
+    let planned_handover = &endpoints.planned_handover;
+    let announcement = while_true(endpoints, |leadership, now| {
+        let token = endpoints.watch.leading().map(|belief| belief.token);
+        let may_wait = |token| planned_handover.stay_ready.is_enabled() || planned_handover.has_tasks(token);
+        token.is_some_and(may_wait) && endpoints.finish_time_left(leadership, now).is_none()
+    });
+
+    tokio::select! {
+        () = announcement => {}
+        // The kubelet also runs the hook before it restarts a failed app, and then no handover is planned.
+        () = endpoints.findings.failure() => {}
+        () = sleep(ANNOUNCED_WITHIN) => {}
+    }
+}
+
+/// Answers when no planned handover or step-down is in progress.
+async fn handover_ended(endpoints: &Endpoints) -> Response {
     while_true(endpoints, |leadership, now| {
         leadership.state(now) == SteppingDown || endpoints.finish_time_left(leadership, now).is_some()
     })
