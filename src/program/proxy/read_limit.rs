@@ -3,7 +3,7 @@
 //! Large reads halve the CPU time for a large body, but a receiver that stalls ties up several times their size. Every
 //! socket therefore starts small, and grows out of a fixed budget while its bytes flow quickly.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -12,8 +12,13 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 const UNIT_BYTES: usize = 16 * 1024;
 /// The largest read has this many units.
 const MAX_UNITS: usize = 16;
-/// A limit grows only if a full read follows the previous one this closely, which leaves out slow receivers.
+/// A limit grows only if a full read follows the previous one this closely.
 const QUICK: Duration = Duration::from_millis(5);
+/// A longer pause after a full read shows a slow receiver, because more input was most likely waiting.
+const SLOW: Duration = Duration::from_millis(100);
+/// After such a pause, a limit does not grow for this many bytes, because a slow receiver also takes quick bursts. Its
+/// large reads would be so far apart that the app's writes time out.
+const PROBATION_BYTES: usize = 1024 * 1024;
 
 /// The limit of a socket's first reads. All limits are below a power of two, because hyper doubles its buffer after a
 /// read has filled it.
@@ -63,6 +68,10 @@ pub(super) struct ReadLimit {
     budget: &'static Semaphore,
     /// All units but the first.
     share: RefCell<Option<SemaphorePermit<'static>>>,
+    /// True if the previous read reached the limit.
+    was_full: Cell<bool>,
+    /// The bytes that are left of [`PROBATION_BYTES`].
+    probation_bytes: Cell<usize>,
 }
 
 impl ReadLimit {
@@ -83,7 +92,14 @@ impl ReadLimit {
     }
 
     const fn within(budget: &'static Semaphore) -> Self {
-        Self { window: Window::Automatic, _window_permit: None, budget, share: RefCell::new(None) }
+        Self {
+            window: Window::Automatic,
+            _window_permit: None,
+            budget,
+            share: RefCell::new(None),
+            was_full: Cell::new(false),
+            probation_bytes: Cell::new(0),
+        }
     }
 
     fn units(&self) -> usize {
@@ -94,11 +110,19 @@ impl ReadLimit {
         self.units() * UNIT_BYTES - 1
     }
 
-    /// Doubles the limit if a read of `count` bytes has reached it, `pause` after the previous read. Returns true if it
-    /// has grown.
+    /// Doubles the limit if a read of `count` bytes has reached it, `pause` after the previous read, and the receiver
+    /// keeps up. Returns true if it has grown.
     pub(super) fn grow(&self, count: usize, pause: Duration) -> bool {
+        let is_full = count >= self.bytes();
+        let was_full = self.was_full.replace(is_full);
+        if was_full && pause > SLOW {
+            self.probation_bytes.set(PROBATION_BYTES);
+        } else {
+            self.probation_bytes.update(|left| left.saturating_sub(count));
+        }
+
         let units = self.units();
-        if count < self.bytes() || pause > QUICK || units == MAX_UNITS {
+        if !is_full || pause > QUICK || self.probation_bytes.get() > 0 || units == MAX_UNITS {
             return false;
         }
 
@@ -127,6 +151,30 @@ mod tests {
         assert!(!limit.grow(SMALL_READ_BYTES - 1, Duration::ZERO));
         assert!(!limit.grow(SMALL_READ_BYTES, 2 * QUICK));
         assert_eq!(limit.bytes(), SMALL_READ_BYTES);
+        assert_eq!(grow_fully(&limit), LARGEST_READ_BYTES);
+    }
+
+    #[test]
+    fn the_bursts_of_a_slow_receiver_do_not_grow_a_limit_until_it_keeps_up() {
+        static BUDGET: Semaphore = Semaphore::const_new(100);
+        let limit = ReadLimit::within(&BUDGET);
+        assert!(!limit.grow(SMALL_READ_BYTES, 2 * QUICK));
+        for _ in 0..100 {
+            for pause in [2 * SLOW, Duration::ZERO, Duration::ZERO] {
+                assert!(!limit.grow(SMALL_READ_BYTES, pause));
+            }
+        }
+
+        let reads = PROBATION_BYTES.div_ceil(SMALL_READ_BYTES);
+        assert!((0..reads).any(|_| limit.grow(SMALL_READ_BYTES, Duration::ZERO)));
+    }
+
+    #[test]
+    fn a_pause_between_messages_does_not_keep_a_limit_small() {
+        static BUDGET: Semaphore = Semaphore::const_new(100);
+        let limit = ReadLimit::within(&BUDGET);
+        assert!(!limit.grow(SMALL_READ_BYTES - 1, Duration::ZERO));
+        assert!(!limit.grow(SMALL_READ_BYTES, 2 * SLOW));
         assert_eq!(grow_fully(&limit), LARGEST_READ_BYTES);
     }
 
