@@ -18,7 +18,7 @@ const QUICK: Duration = Duration::from_millis(5);
 const SLOW: Duration = Duration::from_millis(100);
 /// After such a pause, a limit does not grow for this many bytes, because a slow receiver also takes quick bursts. Its
 /// large reads would be so far apart that the app's writes time out.
-const PROBATION_BYTES: usize = 1024 * 1024;
+const GROWTH_DELAY_BYTES: usize = 1024 * 1024;
 
 /// The limit of a socket's first reads. All limits are below a power of two, because hyper doubles its buffer after a
 /// read has filled it.
@@ -70,8 +70,8 @@ pub(super) struct ReadLimit {
     share: RefCell<Option<SemaphorePermit<'static>>>,
     /// True if the previous read reached the limit.
     was_full: Cell<bool>,
-    /// The bytes that are left of [`PROBATION_BYTES`].
-    probation_bytes: Cell<usize>,
+    /// The bytes that are left of [`GROWTH_DELAY_BYTES`].
+    growth_delay_bytes: Cell<usize>,
 }
 
 impl ReadLimit {
@@ -98,7 +98,7 @@ impl ReadLimit {
             budget,
             share: RefCell::new(None),
             was_full: Cell::new(false),
-            probation_bytes: Cell::new(0),
+            growth_delay_bytes: Cell::new(0),
         }
     }
 
@@ -116,13 +116,13 @@ impl ReadLimit {
         let is_full = count >= self.bytes();
         let was_full = self.was_full.replace(is_full);
         if was_full && pause > SLOW {
-            self.probation_bytes.set(PROBATION_BYTES);
+            self.growth_delay_bytes.set(GROWTH_DELAY_BYTES);
         } else {
-            self.probation_bytes.update(|left| left.saturating_sub(count));
+            self.growth_delay_bytes.update(|left| left.saturating_sub(count));
         }
 
         let units = self.units();
-        if !is_full || pause > QUICK || self.probation_bytes.get() > 0 || units == MAX_UNITS {
+        if !is_full || pause > QUICK || self.growth_delay_bytes.get() > 0 || units == MAX_UNITS {
             return false;
         }
 
@@ -165,7 +165,7 @@ mod tests {
             }
         }
 
-        let reads = PROBATION_BYTES.div_ceil(SMALL_READ_BYTES);
+        let reads = GROWTH_DELAY_BYTES.div_ceil(SMALL_READ_BYTES);
         assert!((0..reads).any(|_| limit.grow(SMALL_READ_BYTES, Duration::ZERO)));
     }
 
