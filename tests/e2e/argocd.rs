@@ -61,12 +61,6 @@ impl ArgoCd {
             start("argocd-server", &api_metrics, &server),
         ];
 
-        // The controller exits without the key that the server generates.
-        let secret = format!("/api/v1/namespaces/{namespace}/secrets/argocd-secret");
-        eventually("Argo CD's server has started", LONG, || {
-            cluster.get(&secret)?["data"].get("server.secretkey").cloned()
-        });
-
         // The server creates this project later. Without it, the controller ignores an Application for minutes.
         let project = format!("/apis/argoproj.io/v1alpha1/namespaces/{namespace}/appprojects/default");
         eventually("Argo CD has its default project", LONG, || cluster.get(&project));
@@ -124,10 +118,15 @@ fn create_objects(cluster: &Cluster, namespace: &str) {
     });
 
     cluster.namespace(namespace);
-    for (kind, name) in [("ConfigMap", "argocd-cm"), ("Secret", "argocd-secret")] {
-        let metadata = json!({"name": name, "namespace": namespace, "labels": {"app.kubernetes.io/part-of": "argocd"}});
-        cluster.apply(&json!({"apiVersion": "v1", "kind": kind, "metadata": metadata}).to_string());
-    }
+    let labels = json!({"app.kubernetes.io/part-of": "argocd"});
+    let metadata = |name: &str| json!({"name": name, "namespace": namespace, "labels": labels});
+    cluster.apply(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata("argocd-cm")}).to_string());
+
+    // A server that generates this key itself exits if its cache lacks that write, and nothing here restarts it.
+    let key = json!({"server.secretkey": "only for tests"});
+    let secret =
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata("argocd-secret"), "stringData": key});
+    cluster.apply(&secret.to_string());
 }
 
 /// Installs a CRD without a schema, because the package has none. It therefore rejects no misspelt field.
