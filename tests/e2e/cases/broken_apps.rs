@@ -21,7 +21,8 @@ pub const CASES: &[Case] = &[
         "broken-upgrade",
         label_mode_keeps_serving,
         "in mode label, the Service keeps answering during an upgrade to a missing, crashing or slow app",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "broken-notes",
         other_modes_warn,

@@ -20,7 +20,8 @@ pub const CASES: &[Case] = &[
         "chart-to-label",
         to_label,
         "the last release switches from readiness to label with one handover, and otherwise keeps its mode",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "chart-nodes-ready",
         nodes_are_ready_when_they_vote,

@@ -27,12 +27,14 @@ pub const CASES: &[Case] = &[
         "client-address-inject",
         through_inject,
         "Apache does not take the clients of inject's proxy for local ones, unless --app-address is pod",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "client-address-families",
         in_both_families,
         "the proxy's settings from the chart and from inject have the same effect on IPv4 and IPv6",
-    ),
+    )
+    .soak_only(),
 ];
 
 const APACHE_IMAGE: &str = "localhost/apache:1";

@@ -26,7 +26,8 @@ use test_support::wait::{eventually, wait_until};
 
 pub const CASES: &[Case] = &[
     Case::new("component-files", files, "the values files of deploy give valid pods"),
-    Case::new("component-all", plain_election, "with the component `all`, every pod is Ready and one leads"),
+    Case::new("component-all", plain_election, "with the component `all`, every pod is Ready and one leads")
+        .soak_only(),
     Case::new(
         "component-access",
         access::check,

@@ -17,7 +17,8 @@ use test_support::figures::figure;
 use test_support::wait::{boot_ms, wait_until};
 
 pub const CASES: &[Case] = &[
-    Case::new("dead-watch-unready", unready_app, "a standby takes over from an unready app although the watch is dead"),
+    Case::new("dead-watch-unready", unready_app, "a standby takes over from an unready app although the watch is dead")
+        .soak_only(),
     Case::new("dead-watch-rollout", cut_at_start, "a rollout ends although each watch dies before the app starts")
         .soak_only(),
 ];

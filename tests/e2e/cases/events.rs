@@ -49,7 +49,8 @@ pub const CASES: &[Case] = &[
         "events-lease",
         |cluster| all_events(cluster, &LEASE),
         "mode label on a Lease recovers from every event, and only the leader answers",
-    ),
+    )
+    .soak_only(),
     Case::new("events-node-lost", node_lost, "every mode fails over when the leader's Kubernetes node dies")
         .in_stage(Stage::Node),
 ];

@@ -13,7 +13,8 @@ pub const CASES: &[Case] = &[
     Case::new("gated-rollouts", rollouts::one_handover, "a rollout takes one handover, which is as short as a resign"),
     Case::new("gated-bad-images", rollouts::bad_images, "a rollout of a broken app and its rollback fail no request")
         .soak_only(),
-    Case::new("gated-guide", guide::manifest, "the sidecar guide's manifest has one Ready pod, also in a rollout"),
+    Case::new("gated-guide", guide::manifest, "the sidecar guide's manifest has one Ready pod, also in a rollout")
+        .soak_only(),
     Case::new("gated-disturbed", disturbed::all, "a rollout finishes despite restarts, a rollback or a warm-up")
         .soak_only(),
     Case::new("gated-controller", disturbed::without_controller, "a stalled rollout moves the lock at most once")

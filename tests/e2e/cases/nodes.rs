@@ -20,7 +20,8 @@ pub const CASES: &[Case] = &[
         "redis-quorum-lost",
         quorum_lost,
         "mode label serves with two Redis nodes, has an empty Service with one, and heals by itself",
-    ),
+    )
+    .soak_only(),
     Case::new(
         "redis-rollout",
         rolling_restart,

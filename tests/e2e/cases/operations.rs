@@ -8,7 +8,8 @@ mod redis;
 use crate::case::{Case, Stage};
 
 pub const CASES: &[Case] = &[
-    Case::new("ops-mistakes", mistakes::stop_the_rollout, "a wrong setting stops the rollout, and the hook names it"),
+    Case::new("ops-mistakes", mistakes::stop_the_rollout, "a wrong setting stops the rollout, and the hook names it")
+        .soak_only(),
     Case::new("ops-worker", mistakes::worker, "a worker without a port resigns, and has one handover in a rollout")
         .soak_only(),
     Case::new("ops-password", redis::password, "the manual's steps change the Redis nodes' password and its Secret")

@@ -21,7 +21,8 @@ pub const CASES: &[Case] = &[
     Case::new("unreachable-policy", causes::policy, "a leader whose label is rejected says so, and hands over"),
     Case::new("unreachable-causes", causes::others, "a removed label, a pod's copy and a recreated account heal")
         .soak_only(),
-    Case::new("unreachable-times", times::as_predicted, "a failing container costs the time that is simulated"),
+    Case::new("unreachable-times", times::as_predicted, "a failing container costs the time that is simulated")
+        .soak_only(),
     Case::new("unreachable-suspect", causes::resign_to_suspect, "resign moves the lock to a suspect only by name")
         .soak_only(),
     Case::new("unreachable-kustomize", relabelled::keep_their_leader, "labels from Kustomize move no lock").soak_only(),

@@ -21,7 +21,8 @@ pub const CASES: &[Case] = &[
         list_of_nodes,
         "changing one Redis node while replicas run costs no leadership; changing more is rejected",
     ),
-    Case::new("chart-wait", waits, "Helm's waits and rollout status return in exactly the documented modes"),
+    Case::new("chart-wait", waits, "Helm's waits and rollout status return in exactly the documented modes")
+        .soak_only(),
     Case::new("chart-numbers", numbers, "pods start with large numbers from --set, --set-json or a values file")
         .soak_only(),
 ];
