@@ -114,7 +114,8 @@ jobs:
         # With CI set, `make test` compiles with clippy, whose new lints do not concern a user.
         run: env --unset=CI make demo test
 
-  advisories:
+  # Advisories, licences, bans and sources. The action has a binary, which .ci/run would have to compile.
+  dependencies:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
@@ -123,4 +124,4 @@ jobs:
           persist-credentials: false
       - uses: EmbarkStudios/cargo-deny-action@bb119f768ea239e765aeaef5769558d4f21213aa # v2.1.5
         with:
-          command: check advisories
+          command: check

@@ -5,12 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use test_support::{cache, repository, run};
+use test_support::{cache, go_build, repository, run};
 
 /// Go may have to compile its standard library first.
 const BUILD_TIMEOUT: Duration = Duration::from_mins(10);
-/// With these flags Go shares the compiled standard library with the other Go programs of the tests.
-const GO_FLAGS: [&str; 3] = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false"];
 
 /// Returns the command that runs a file in `tests/programs/apps`, or for `proxy-app MODE` the program in
 /// `tests/programs/proxy-app`.
@@ -61,8 +59,8 @@ fn compile(name: &str) -> PathBuf {
     let file = format!("{name}.go");
     let (binary, compiled, text) = (directory.join(name), directory.join(&file), std::fs::read(source(&file)).unwrap());
     if !binary.exists() || std::fs::read(&compiled).ok().as_ref() != Some(&text) {
-        let mut command = Command::new("go");
-        command.arg("build").args(GO_FLAGS).arg("-o").arg(&binary).arg(source(&file)).env("CGO_ENABLED", "0");
+        let mut command = go_build();
+        command.arg("-o").arg(&binary).arg(source(&file));
         let output = run("go build", command, BUILD_TIMEOUT);
         assert_eq!(output.code, 0, "{file}: {}", output.stderr);
         std::fs::write(compiled, text).unwrap();

@@ -1,4 +1,4 @@
-//! The programs that Cargo has built for the tests.
+//! The programs that Cargo and Go build for the tests.
 //!
 //! No path here derives from the test's own executable, whose place depends on Cargo's version and settings.
 
@@ -30,6 +30,14 @@ pub fn example(name: &str) -> Command {
     });
 
     Command::new(example_path(name))
+}
+
+/// Returns a `go build` of a static binary. Its flags are those of `scripts/setup`, so the standard library and gRPC are
+/// not compiled again.
+pub fn go_build() -> Command {
+    let mut go = Command::new("go");
+    go.args(["build", "-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false"]).env("CGO_ENABLED", "0");
+    go
 }
 
 /// Returns the path of an example, which may not have been built yet.

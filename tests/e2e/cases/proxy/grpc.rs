@@ -20,7 +20,7 @@ use crate::witness::Witness;
 use test_support::executions::{duplicated, overlapping, parse};
 use test_support::figures::figure;
 use test_support::wait::eventually;
-use test_support::{Process, assert_safe};
+use test_support::{Process, assert_safe, go_build};
 
 const IMAGE: &str = "localhost/grpc:1";
 const ROUTES: [&str; 2] = ["kube-proxy", "Traefik"];
@@ -110,10 +110,9 @@ fn program(cluster: &Cluster) -> &'static Path {
 /// Builds `tests/programs/proxy-app`, imports its image, and returns the program.
 fn import(cluster: &Cluster) -> PathBuf {
     let root = cluster.root().join("grpc-image");
-    let mut go = Command::new("go");
-    // These are the flags of scripts/setup, so gRPC is not compiled again.
-    go.args(["build", "-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false", "-o"]).arg(root.join("app"));
-    go.current_dir(package().join("tests/programs/proxy-app")).env("CGO_ENABLED", "0");
+    let mut go = go_build();
+    go.arg("-o").arg(root.join("app"));
+    go.current_dir(package().join("tests/programs/proxy-app"));
     must_succeed("go build", go.output().expect("go is there"));
     image(IMAGE, &root, "/app");
     root.join("app")

@@ -1,7 +1,6 @@
 //! Images and releases of the servers in tests/programs/apps.
 
 use std::path::Path;
-use std::process::Command;
 use std::sync::Once;
 
 use serde_json::Value;
@@ -13,6 +12,7 @@ use crate::cluster::{
 use crate::pod::{address, name, role};
 use crate::pooled_client::Client;
 use crate::release::{LONG, Release};
+use test_support::go_build;
 use test_support::root_files::copy;
 use test_support::wait::eventually;
 
@@ -65,9 +65,9 @@ impl Server {
 
 /// Builds a static binary from a file in tests/programs/apps.
 pub fn build_go(file: &str, binary: &Path) {
-    let mut go = Command::new("go");
-    go.args(["build", "-o"]).arg(binary).arg(package().join("tests/programs/apps").join(file));
-    must_succeed("go build", go.env("CGO_ENABLED", "0").output().expect("go is there"));
+    let mut go = go_build();
+    go.arg("-o").arg(binary).arg(package().join("tests/programs/apps").join(file));
+    must_succeed("go build", go.output().expect("go is there"));
 }
 
 /// Returns the leader's pod if these replicas are all that exist, each is Ready, and only the leader has the label.

@@ -1,10 +1,10 @@
 //! The image of the app in probed.go.
 
-use std::process::Command;
 use std::sync::Once;
 
 use crate::cluster::{Cluster, image, must_succeed, package};
 use crate::release::Release;
+use test_support::go_build;
 
 const IMAGE: &str = "localhost/probed:1";
 
@@ -13,10 +13,10 @@ pub fn release<'a>(cluster: &'a Cluster, name: &str, values: &[&str]) -> Release
     static IMPORTED: Once = Once::new();
     IMPORTED.call_once(|| {
         let root = cluster.root().join("probed-image");
-        let mut go = Command::new("go");
-        go.args(["build", "-o"]).arg(root.join("probed"));
+        let mut go = go_build();
+        go.arg("-o").arg(root.join("probed"));
         go.arg(package().join("tests/e2e/cases/wrapped_probes/probed.go"));
-        must_succeed("go build", go.env("CGO_ENABLED", "0").output().expect("go is there"));
+        must_succeed("go build", go.output().expect("go is there"));
         image(IMAGE, &root, "/probed");
     });
     let own = format!("app.image={IMAGE},app.command={{/probed}},app.port=8080,wrap.enabled=true");
