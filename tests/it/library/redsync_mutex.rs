@@ -83,14 +83,16 @@ fn unlock_without_a_lock_fails_without_a_request() {
 fn after_a_panic_a_mutex_keeps_its_key_and_a_holder_deletes_it() {
     let (servers, redsync) = three_nodes();
     let options = Options::new().expiry(ms(60_000));
-    let (panicking, thread_options) = (redsync.clone(), options.clone());
-    let task = thread::spawn(move || {
-        let mut mutex = panicking.mutex("bare").with(thread_options.clone());
+    let lock_and_panic = || {
+        let mut mutex = redsync.mutex("bare").with(options.clone());
         wait(mutex.lock()).unwrap();
-        let _held = wait(panicking.lock("held", thread_options)).unwrap();
+        wait_until_on_all_nodes(&servers, "bare", mutex.value().unwrap());
+        let _held = wait(redsync.lock("held", options.clone())).unwrap();
         panic!("intentional panic");
-    });
-    task.join().unwrap_err();
+    };
+    let panic = thread::scope(|scope| scope.spawn(lock_and_panic).join()).unwrap_err();
+    assert_eq!(panic.downcast_ref::<&str>(), Some(&"intentional panic"));
+
     let value = servers.values("bare");
     assert!(value.iter().all(Option::is_some), "{value:?}");
     assert_eq!(summarise(wait(redsync.mutex("bare").with(options).try_lock()), &redsync), "taken 012");
