@@ -32,7 +32,8 @@ pub const CASES: &[Case] = &[
         .in_stage(Stage::Reboot)
         .soak_only(),
     Case::new("unreachable-kubelet", kubelet::default_mode, "a leader whose kubelet stops hands over")
-        .in_stage(Stage::Reboot),
+        .in_stage(Stage::Reboot)
+        .soak_only(),
     Case::new("unreachable-modes", kubelet::other_modes, "it does so in every mode, but not at a kubelet's restart")
         .in_stage(Stage::Reboot)
         .soak_only(),
