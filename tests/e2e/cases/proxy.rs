@@ -22,7 +22,8 @@ pub const CASES: &[Case] = &[
         "proxy-gated-readme",
         gated::readme_install,
         "kept connections and streams follow a gated leader, also through Services with a port's name or proxy.port",
-    ).soak_only(),
+    )
+    .soak_only(),
     Case::new("proxy-gated-others", gated::without_rollout_handover, "they do so with the wrapper, and on a Lease")
         .soak_only(),
     Case::new("proxy-gated-ingress", gated::behind_an_ingress, "they do so through Traefik, after one upgrade")
