@@ -69,9 +69,11 @@
         <artifactId>maven-compiler-plugin</artifactId>
         <version>3.16.0</version>
         <configuration>
-          <!-- CI sets maven.compiler.failOnWarning. A user's newer JDK may have further warnings. -->
           <compilerArgs>
+            <!-- CI sets maven.compiler.failOnWarning. A user's newer JDK may have further warnings. -->
             <arg>-Xlint:all</arg>
+            <!-- The JVM links any other concatenation at its first use, and breaks it for good if the heap is full. -->
+            <arg>-XDstringConcat=inline</arg>
           </compilerArgs>
         </configuration>
       </plugin>

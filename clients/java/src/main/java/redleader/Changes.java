@@ -51,6 +51,8 @@ final class Changes {
             }
         } catch (InterruptedException _) {
             // The client is closed.
+        } catch (OutOfMemoryError error) {
+            Log.warn(Log.Warning.JVM_FAILURE, error);
         }
     }
 
