@@ -16,6 +16,7 @@ updates:
   - package-ecosystem: gomod
     directories:
       - /benches/client-go
+      - /examples/schedules
       - /tests/programs/etcd-client
       - /tests/programs/fence-drivers
       - /tests/programs/go-client
@@ -37,11 +38,18 @@ updates:
     directory: /
     schedule: {interval: monthly}
   - package-ecosystem: npm
-    directory: /tests/dashboards
+    directories: [/clients/node, /tests/dashboards, /tests/programs/node-client, /tests/programs/node-frameworks]
     schedule: {interval: monthly}
     cooldown: {default-days: 7}
     groups:
-      dashboards:
+      node:
+        patterns: ["*"]
+  - package-ecosystem: maven
+    directories: [/clients/java, /tests/programs/java-spring]
+    schedule: {interval: monthly}
+    cooldown: {default-days: 7}
+    groups:
+      java:
         patterns: ["*"]
   - package-ecosystem: pip
     directories: [/clients/python, /examples/singleton, /tests/programs/web]

@@ -1,4 +1,4 @@
-//! The handover of a Go or Python task and the CPU time of an idle pod, alongside the last release, a PostgreSQL
+//! The handover of a task in each client and the CPU time of an idle pod, alongside the last release, a PostgreSQL
 //! advisory lock and a go-redsync mutex.
 
 use std::path::PathBuf;
@@ -13,7 +13,9 @@ use crate::process::threads_busy_ms;
 use crate::release::{binaries, not_measured};
 use test_support::executions::{self, Execution, overlapping};
 use test_support::go_client::go_app;
+use test_support::job_clients::{java_app, node_app};
 use test_support::python_client::{installed, python};
+use test_support::singleton::start_app;
 use test_support::wait::wall_micros;
 use test_support::{
     Flavour, HttpConnection, LONG, Port, Postgres, Process, Released, Replica, ReplicaOptions, Servers, assert_safe,
@@ -62,6 +64,8 @@ pub fn measure() -> Text {
     let mut ours = FORMS.map(|form| Contender::in_python(&this, form, &servers));
     let mut released = FORMS.map(|form| Contender::in_python(&last, form, &servers));
     let mut go = Contender::with_sidecars(&this, "Go", &servers, || go_app("idle"));
+    let mut java = Contender::with_sidecars(&this, "Java", &servers, || java_app("idle"));
+    let mut node = Contender::with_sidecars(&this, "Node.js", &servers, || node_app("idle"));
     let mut advisory = Contender::without_sidecars("PostgreSQL advisory lock", || {
         idle_program("advisory-lock", &database.connection())
     });
@@ -69,7 +73,7 @@ pub fn measure() -> Text {
         go_app(&format!("redsync-idle {}", servers.addresses().join(" ")))
     });
 
-    let others = [&mut go, &mut advisory, &mut redsync];
+    let others = [&mut go, &mut java, &mut node, &mut advisory, &mut redsync];
     let mut all = Vec::from_iter(ours.iter_mut().chain(&mut released).chain(others));
     for _ in 0..scale().pick(21, 101) {
         let_time_pass("a cooldown can begin as late as the end of a task's promise", Duration::from_secs(3));
@@ -77,31 +81,57 @@ pub fn measure() -> Text {
     }
     let handovers = Vec::from_iter(all.iter().map(|contender| contender.summary()));
     let idle = idle_rows(&ours, &released);
+    let costs = cost_rows(&this, &servers);
 
     let [thread, coroutine] = ours.each_ref().map(|contender| contender.handovers.median());
     let headline = format!(
-        "After `resign`, the successor's Go task works in {} ms, a Python thread in {thread} ms and a coroutine in \
-         {coroutine} ms (advisory lock: {} ms; go-redsync: {} ms). A rollout takes longer: see \
-         docs/reference/performance.md.",
+        "After `resign`, the successor's Go task works in {} ms, a Python thread in {thread} ms, a coroutine in \
+         {coroutine} ms, a Java loop in {} ms and a Node.js loop in {} ms (advisory lock: {} ms; go-redsync: {} ms). \
+         A rollout takes longer: see docs/reference/performance.md.",
         go.handovers.median(),
+        java.handovers.median(),
+        node.handovers.median(),
         advisory.handovers.median(),
         redsync.handovers.median(),
     );
     let body = format!(
         "\
 A handover lasts from the request to resign until the successor's task begins, with the default timers.
-The task only waits for its cancellation, and has `fast_handover` and `stalls_after`.
+The task only waits for its cancellation, and has `fast_handover` and `stalls_after`, or their counterparts.
+The loop in Java checks for its end every millisecond.
 The holder of the advisory lock unlocks it at a signal, while its successor blocks in `pg_advisory_lock`.
 So does the holder of the go-redsync mutex, while its successor retries with the default delays.
 
 {}
 The CPU time of an idle pod is that of its sidecar and its app, in milliseconds per second.
 
+{}
+An empty call asks for a promise and withdraws it. Its cost is the median of 2,000 calls on the leader.
+
 {}",
         table(&["contender", "handover, ms", "slowest, ms", "samples"], &handovers),
         table(&["idle pod", "this build", "of which the app", "last release", "of which the app", "ratio"], &idle),
+        table(&["cost", "amount"], &costs),
     );
     Text { title: TITLE, headline, body }
+}
+
+/// Runs the apps that measure their own client.
+fn cost_rows(version: &Version, servers: &Servers) -> Vec<Vec<String>> {
+    let sidecar = ReplicaOptions::new("costs", "a", &servers.urls()).binary(version.sidecar.clone()).start();
+    sidecar.wait_elected(1, LONG);
+
+    let apps = [
+        ("an empty call in Java, µs", java_app("empty")),
+        ("an empty call in Node.js, µs", node_app("empty")),
+        ("the resident memory that a client adds in Node.js, KiB", node_app("memory")),
+    ];
+    let row = |(name, command): (&str, Command)| {
+        let app = start_app(command, &sidecar);
+        assert_eq!(app.wait_exit(LONG), 0, "{name}");
+        vec![name.to_owned(), app.stdout()[0].text.clone()]
+    };
+    apps.map(row).into()
 }
 
 /// Measures all pods over the same period, and returns a row for each form and role.

@@ -117,12 +117,14 @@ fn install_commands_use_the_lock_file() {
     }
 }
 
-/// `redleader` on PyPI is an unrelated package, and `redleader-client` is not registered.
+/// `redleader` on PyPI is an unrelated package, and `redleader-client` is registered neither there nor on npm.
 #[test]
-fn no_command_installs_our_name_from_pypi() {
+fn no_command_installs_our_name_from_a_registry() {
     for document in documents() {
         for line in read(&document).lines() {
-            let Some((_, arguments)) = line.split_once("pip install ") else { continue };
+            let Some((_, arguments)) = line.split_once("pip install ").or(line.split_once("npm install ")) else {
+                continue;
+            };
             let mut packages = arguments.split([' ', '"', '\'', '`']);
             assert!(!packages.any(|word| word.starts_with("redleader")), "{}: {line}", document.display());
         }
@@ -199,8 +201,9 @@ pub(crate) fn documents() -> Vec<PathBuf> {
     let charts =
         ["charts/redleader", "charts/redleader-injector", "charts/redleader-lib", "charts/redleader-monitoring"];
     let manual = ["docs", "docs/getting-started", "docs/guides", "docs/concepts", "docs/reference", "docs/runbooks"];
-    let others = ["clients/go", "clients/python", "deploy", "benches", "tests", "examples/apps", "examples/singleton"];
-    for directory in manual.into_iter().chain(charts).chain(others) {
+    let others = ["deploy", "benches", "tests", "examples/apps", "examples/schedules", "examples/singleton"];
+    let clients = ["clients/go", "clients/java", "clients/node", "clients/python"];
+    for directory in manual.into_iter().chain(charts).chain(clients).chain(others) {
         let pages = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
         all.extend(pages.filter(|path| path.extension().is_some_and(|of| of == "md") && !path.is_symlink()));
     }

@@ -17,7 +17,6 @@ mod events;
 mod failed_installs;
 mod from_last_release;
 mod gated;
-mod go_migration;
 mod helpers;
 mod image;
 mod inject;
@@ -26,6 +25,7 @@ mod install;
 mod kept_connections;
 mod kinds;
 pub mod lease;
+mod migrations;
 mod mode_all;
 mod monitoring_charts;
 mod network;
@@ -82,7 +82,7 @@ pub fn all() -> Vec<Case> {
         inject::CASES,
         recipes::CASES,
         worker::CASES,
-        go_migration::CASES,
+        migrations::CASES,
         proxy::CASES,
         rbac::CASES,
         outages::CASES,

@@ -115,6 +115,14 @@ mod go_client {
 }
 
 /// The package in clients/python. Its tasks are also tested as a sample in `http::languages`.
+/// The clients for Java and Node.js.
+mod job_clients {
+    mod databases;
+    mod install;
+    mod java;
+    mod node;
+    mod recipes;
+}
 mod python_client {
     pub mod faults;
     mod install;

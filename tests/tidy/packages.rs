@@ -61,6 +61,21 @@ fn the_go_client_has_the_licence_of_the_project_and_no_dependencies() {
     assert_eq!(read("clients/go/LICENSE"), read("LICENSE"));
 }
 
+#[test]
+fn the_java_and_node_js_clients_have_the_version_and_licence_of_the_project_and_no_dependencies() {
+    let version = env!("CARGO_PKG_VERSION");
+    assert!(read("clients/java/pom.xml").contains(&format!("redleader-client</artifactId>\n  <version>{version}<")));
+    assert!(!read("clients/java/src/main/java/module-info.java").contains("requires"));
+
+    let manifest: serde_json::Value = serde_json::from_str(&read("clients/node/package.json")).unwrap();
+    assert_eq!(manifest["version"], version);
+    assert!(manifest.get("dependencies").is_none());
+
+    for client in ["java", "node"] {
+        assert_eq!(read(&format!("clients/{client}/LICENSE")), read("LICENSE"));
+    }
+}
+
 /// Returns the name and version of each crate that the package compiles with these flags.
 fn crates(features: &[&str]) -> BTreeSet<String> {
     let mut cargo = Command::new(env!("CARGO"));

@@ -17,18 +17,19 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 #[derive(Debug)]
 pub struct Postgres {
     directory: TempDir,
+    port: u16,
     process: Process,
 }
 
 impl Postgres {
     /// Makes a cluster, starts its server, and waits until it answers.
     pub fn start() -> Self {
-        Self::listening_on("")
+        Self::listening_on("", 5432)
     }
 
-    /// Like [`Self::start`], but also trusts every client on port 5432 of this address, which must belong to a network
-    /// namespace of the test.
-    pub fn listening_on(address: &str) -> Self {
+    /// Like [`Self::start`], but also trusts every client on this port of an address, which must be a loopback
+    /// address or belong to a network namespace of the test.
+    pub fn listening_on(address: &str, port: u16) -> Self {
         let directory = TempDir::new();
         let home = directory.join("home");
         std::fs::create_dir(&home).unwrap();
@@ -45,18 +46,18 @@ impl Postgres {
         std::fs::write(home.join("data/pg_hba.conf"), "local all all trust\nhost all all all trust\n").unwrap();
 
         let mut server = unprivileged(program("postgres"));
-        server.arg(format!("--listen_addresses={address}")).envs(SERVER_LOCALE);
+        server.arg(format!("--listen_addresses={address}")).arg(format!("--port={port}")).envs(SERVER_LOCALE);
         server.args(["-c", "fsync=off", "-k"]).arg(&home).arg("-D").arg(home.join("data"));
         // Clients report their own errors, and the load tests cause thousands.
         server.args(["-c", "log_min_messages=log"]);
-        let postgres = Self { directory, process: Process::start("postgres", server) };
+        let postgres = Self { directory, port, process: Process::start("postgres", server) };
         eventually("PostgreSQL answers", TIMEOUT, || (postgres.try_query("SELECT 1")? == "1").then_some(()));
         postgres
     }
 
     /// Returns the connection string.
     pub fn connection(&self) -> String {
-        format!("host={} user=postgres dbname=postgres", self.directory.join("home").display())
+        format!("host={} port={} user=postgres dbname=postgres", self.directory.join("home").display(), self.port)
     }
 
     /// Runs a query with `psql` and returns its output without decoration.

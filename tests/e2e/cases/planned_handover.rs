@@ -1,5 +1,7 @@
 //! The work that a planned handover lets finish, and the outages that this costs.
 
+mod job_clients;
+pub mod job_images;
 mod jobs;
 pub mod outages;
 pub mod own_values;
@@ -45,7 +47,19 @@ pub const CASES: &[Case] = &[
     with_django("outlast-worker", upgrades::of_a_worker, "the same holds for a worker"),
     with_django("outlast-lease", upgrades::on_a_lease, "the same holds on a Lease"),
     with_django("outlast-wrapped", upgrades::of_a_broken_wrapped_app, "a broken wrapped app never passes that way"),
+    with_frameworks(
+        "spring-default",
+        job_clients::spring_by_default,
+        "a @Scheduled job finishes while short tasks go on",
+    ),
+    with_frameworks("spring-all", job_clients::spring_in_mode_all, "the same holds in mode all"),
+    with_frameworks("nest-all", job_clients::nest_in_mode_all, "the same holds for NestJS"),
+    with_frameworks("croner-all", job_clients::croner_in_mode_all, "the same holds for croner"),
 ];
+
+const fn with_frameworks(name: &'static str, run: fn(&Cluster), description: &'static str) -> Case {
+    Case::new(name, run, description).after_installing(job_images::install).soak_only()
+}
 
 const fn with_django(name: &'static str, run: fn(&Cluster), description: &'static str) -> Case {
     Case::new(name, run, description).after_installing(django::install).soak_only()

@@ -47,7 +47,7 @@ fn schedule_survives_a_broken_rollout(cluster: &Cluster) {
     release.files.push(package().join("examples/singleton/values.yaml"));
 
     // The guide's prerequisites.
-    let postgres = Postgres::listening_on(HOST);
+    let postgres = Postgres::listening_on(HOST, 5432);
     install_schema(&postgres);
     let url = format!("--from-literal=url=postgresql://postgres@{HOST}/postgres");
     cluster.kubectl(&["-n", &release.name, "create", "secret", "generic", "my-worker-database", &url]);

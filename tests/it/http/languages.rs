@@ -15,6 +15,7 @@ use rustix::process::Signal;
 
 use self::sidecar::Sidecar;
 use self::sockets::{Relay, Store};
+use test_support::job_clients::jar;
 use test_support::python_client::installed;
 use test_support::{
     Port, Process, ReplicaOptions, Servers, TempDir, cache, eventually, quoted, repository, run, setting, wait_until,
@@ -27,7 +28,7 @@ const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 const LOCK: &str = "my-job";
 /// The shortest TTL of which the programs' 2000 ms are at most half.
 const TTL: &str = "4s";
-/// The task of `whileLeading` as the samples have it.
+/// The task as the samples have it.
 const LONG_TASK: Units = Units::Task { steps: 100 };
 
 #[test]
@@ -52,30 +53,6 @@ fn go_works_only_while_it_leads() {
 #[ignore = "needs go"]
 fn go_never_overlaps() {
     overlap::never_overlaps(&go(Units::Longest), &[]);
-}
-
-#[test]
-#[ignore = "needs java"]
-fn java_works_only_while_it_leads() {
-    works_only_while_it_leads(&java(Units::AsDocumented));
-}
-
-#[test]
-#[ignore = "needs java"]
-fn java_never_overlaps() {
-    overlap::never_overlaps(&java(Units::Longest), &[]);
-}
-
-#[test]
-#[ignore = "needs typescript"]
-fn node_js_works_only_while_it_leads() {
-    works_only_while_it_leads(&node_js(Units::AsDocumented));
-}
-
-#[test]
-#[ignore = "needs typescript"]
-fn node_js_never_overlaps() {
-    overlap::never_overlaps(&node_js(Units::Longest), &[]);
 }
 
 #[test]
@@ -117,13 +94,13 @@ fn go_warns_once() {
 #[test]
 #[ignore = "needs java"]
 fn java_warns_once() {
-    warnings::warn_once(&[Units::AsDocumented, LONG_TASK].map(java));
+    warnings::warn_once(&[java(LONG_TASK)]);
 }
 
 #[test]
-#[ignore = "needs typescript"]
+#[ignore = "needs node-client"]
 fn node_js_warns_once() {
-    warnings::warn_once(&[Units::AsDocumented, LONG_TASK].map(node_js));
+    warnings::warn_once(&[node_js(LONG_TASK)]);
 }
 
 #[test]
@@ -141,38 +118,33 @@ fn go_withdraws_its_promise_only_on_request() {
 
 #[test]
 #[ignore = "needs java"]
-fn java_withdraws_its_promise_only_on_request() {
+fn java_withdraws_its_promise() {
     long_tasks::withdraw_their_promise(java);
-    long_tasks::keep_their_promise_by_default(java);
 }
 
 #[test]
-#[ignore = "needs typescript"]
-fn node_js_withdraws_its_promise_only_on_request() {
+#[ignore = "needs node-client"]
+fn node_js_withdraws_its_promise() {
     long_tasks::withdraw_their_promise(node_js);
-    long_tasks::keep_their_promise_by_default(node_js);
 }
 
 #[test]
-#[ignore = "needs typescript"]
+#[ignore = "needs node-client"]
 fn node_js_ignores_the_proxy_of_its_environment() {
     let nodes = Servers::start(1);
     let sidecar = Sidecar::start(&long_tasks::lock(&nodes), TTL, &nodes.urls());
 
-    for units in [Units::AsDocumented, LONG_TASK] {
-        let mut project = node_js(units);
-        project.environment.push(("NODE_USE_ENV_PROXY", "1".to_owned()));
+    let mut project = node_js(LONG_TASK);
+    project.environment.push(("NODE_USE_ENV_PROXY", "1".to_owned()));
 
-        project.start(&sidecar.address()).wait_for_work(&sidecar, 0);
-    }
+    project.start(&sidecar.address()).wait_for_work(&sidecar, 0);
 }
 
-/// Defines the tests of one sample's `whileLeading`. Further arguments name the tests in `short_tasks` that apply.
+/// Defines the tests of one sample's task. Further arguments name the tests in `short_tasks` that apply.
 macro_rules! task_tests {
     ($module:ident, $sample:ident, $reason:literal $(, $short:ident)*) => {
         mod $module {
             use super::long_tasks::{self, CHART_TIMERS};
-            use super::short_tasks;
 
             #[test]
             #[ignore = $reason]
@@ -204,43 +176,40 @@ macro_rules! task_tests {
                 long_tasks::finish_at_a_planned_handover(super::$sample);
             }
 
-            #[test]
-            #[ignore = $reason]
-            fn may_return_at_once() {
-                short_tasks::may_return_at_once(super::$sample);
-            }
-
             $(
                 #[test]
                 #[ignore = $reason]
                 fn $short() {
-                    short_tasks::$short(super::$sample);
+                    super::short_tasks::$short(super::$sample);
                 }
             )*
         }
     };
 }
 
-task_tests!(go_tasks, go, "needs go", may_return_while_a_timer_runs, may_throw_once, may_always_throw);
 task_tests!(
-    node_js_tasks,
-    node_js,
-    "needs typescript",
+    go_tasks,
+    go,
+    "needs go",
+    may_return_at_once,
     may_return_while_a_timer_runs,
     may_throw_once,
     may_always_throw
 );
-task_tests!(java_tasks, java, "needs java", may_return_while_a_timer_runs, may_throw_once, may_always_throw);
 task_tests!(
     python_tasks,
     python,
     "needs python-libraries",
+    may_return_at_once,
     may_return_while_a_timer_runs,
     may_throw_once,
     may_always_throw
 );
 // A coroutine has no context through which its return could cancel a timer.
-task_tests!(python_asyncio_tasks, python_asyncio, "needs python-libraries", may_always_throw);
+task_tests!(python_asyncio_tasks, python_asyncio, "needs python-libraries", may_return_at_once, may_always_throw);
+// The unit tests of these two clients and the random faults cover jobs that return or throw.
+task_tests!(node_js_tasks, node_js, "needs node-client");
+task_tests!(java_tasks, java, "needs java");
 
 #[test]
 #[ignore = "needs python-libraries"]
@@ -257,24 +226,11 @@ fn python_with_a_full_stderr_exits_before_its_successor_works() {
     long_tasks::exit_if_stubborn(|units| python_of(&(FILL_STDERR.to_owned() + &source("app.py", units))).with(units));
 }
 
+/// Reads the source instead of running it, because another process on the host may own the default port.
 #[test]
-#[ignore = "needs typescript"]
-fn node_js_leaves_the_global_timers_usable() {
-    // Imports apply to the whole file, so these lines see them, and exit before the sample starts.
-    let timer = "await new Promise((resolve) => setTimeout(resolve, 1));\nprocess.exit(0);";
-    let pasted = format!("{timer}\n{}", source("app.mjs", Units::AsDocumented));
-
-    let project = Project::of("app.mjs", &pasted, "node app.mjs");
-    project.check(project.program);
-}
-
-/// Reads the sources instead of running them, because another process on the host may own the default port.
-#[test]
-fn every_example_defaults_to_the_local_sidecar() {
-    for file in ["App.java", "app.mjs", "Program.cs"] {
-        let has_default = |line: &str| line.contains("REDLEADER_URL") && line.contains("http://127.0.0.1:9797");
-        assert!(source(file, Units::AsDocumented).lines().any(has_default), "{file}");
-    }
+fn the_sample_without_a_client_defaults_to_the_local_sidecar() {
+    let has_default = |line: &str| line.contains("REDLEADER_URL") && line.contains("http://127.0.0.1:9797");
+    assert!(source("Program.cs", Units::AsDocumented).lines().any(has_default));
 }
 
 /// The duration of a sample's units of work.
@@ -283,7 +239,7 @@ enum Units {
     AsDocumented,
     /// The longest that the examples allow.
     Longest,
-    /// The task of `whileLeading`, which has this many steps of 100 ms.
+    /// The long task, which has this many steps of 100 ms.
     Task {
         steps: usize,
     },
@@ -295,28 +251,28 @@ enum Units {
     ShortTask(&'static str),
 }
 
-/// The end of the expression for a Java thread that ignores interrupts, as one in socket I/O does.
-const UNINTERRUPTIBLE_WORKER: &str = "accept(answer.token())) { @Override public void interrupt() {} }";
+/// A wait of 100 ms that no interrupt ends.
+const STUBBORN_JAVA_WAIT: &str = "new CompletableFuture<>().completeOnTimeout(0, 100, TimeUnit.MILLISECONDS).join()";
 
 /// Returns the example with this file name.
 fn source(file: &str, units: Units) -> String {
     let text = std::fs::read_to_string(Path::new("examples/languages").join(file)).unwrap();
-    let unit = text.lines().find(|line| line.ends_with("a unit of work, at most 1 s")).expect("a unit of work");
     match units {
         Units::AsDocumented => text,
-        Units::Longest => text.replace(unit, &unit.replace("(100", "(1000").replace("(0.1", "(1.0")),
+        Units::Longest => {
+            let unit = text.lines().find(|line| line.ends_with("a unit of work, at most 1 s")).expect("a unit of work");
+            text.replace(unit, &unit.replace("(100", "(1000").replace("(0.1", "(1.0"))
+        }
         Units::Task { steps } => {
             text.replace("step < 100", &format!("step < {steps}")).replace("range(100)", &format!("range({steps})"))
         }
-        Units::OrdinaryTask => text
-            .replace(", FastHandover: true", "")
-            .replace(", { fastHandover: true }", "")
-            .replace("(Handover.FAST,", "(Handover.ORDINARY,"),
+        Units::OrdinaryTask => text.replace(", FastHandover: true", ""),
         Units::StubbornTask => text
             .replace(" && ctx.Err() == nil; step++", "; step++")
-            .replace("(100, null, { signal })", "(100)")
+            .replace(" && !stopping.aborted", "")
             .replace("cancelled.wait(0.1)", "threading.Event().wait(0.1)")
-            .replace("accept(answer.token()))", UNINTERRUPTIBLE_WORKER),
+            .replace(" && !term.isStopping()", "")
+            .replace("Thread.sleep(100)", STUBBORN_JAVA_WAIT),
         Units::ShortTask(_) => short_tasks::insert(file, &text),
     }
 }
@@ -367,15 +323,17 @@ fn go(units: Units) -> Project {
 
 fn java(units: Units) -> Project {
     // A killed JVM would leave its performance data behind.
-    let program = "java -XX:-UsePerfData -XX:TieredStopAtLevel=1 -cp . App";
-    let project = Project::of("App.java", &source("App.java", units), program).with(units);
+    let program = "java -XX:-UsePerfData -XX:TieredStopAtLevel=1 App";
+    let mut project = Project::of("App.java", &source("App.java", units), program).with(units);
+    project.environment.push(("CLASSPATH", format!(".:{}", jar().display())));
     project.check("javac -Xlint:all -Werror App.java");
     project
 }
 
 fn node_js(units: Units) -> Project {
-    let project = Project::of("app.mjs", &source("app.mjs", units), "node app.mjs").with(units);
-    std::os::unix::fs::symlink(cache().join("typescript/node_modules"), project.directory.join("node_modules"))
+    // The client's thread can end the process only with SIGKILL.
+    let project = Project { abort_code: 137, ..Project::of("app.mjs", &source("app.mjs", units), "node app.mjs") };
+    std::os::unix::fs::symlink(cache().join("node-client/node_modules"), project.directory.join("node_modules"))
         .unwrap();
     project.check("node_modules/.bin/tsc --noEmit --checkJs --skipLibCheck --module nodenext --types node app.mjs");
     project
@@ -477,6 +435,8 @@ struct Project {
     argument: Option<&'static str>,
     /// True if it reads the leadership file instead of `/leader`.
     reads_file: bool,
+    /// The exit code after a task that outlasts its promise.
+    abort_code: i32,
     environment: Vec<(&'static str, String)>,
     /// The port of the HTTP proxy in the environment. Nothing listens on it.
     proxy: Port,
@@ -486,7 +446,15 @@ impl Project {
     fn of(file: &str, source: &str, program: &'static str) -> Self {
         let directory = TempDir::new();
         directory.write(file, source);
-        Self { directory, program, argument: None, reads_file: false, environment: Vec::new(), proxy: Port::claim() }
+        Self {
+            directory,
+            program,
+            argument: None,
+            reads_file: false,
+            abort_code: 1,
+            environment: Vec::new(),
+            proxy: Port::claim(),
+        }
     }
 
     fn with(mut self, units: Units) -> Self {

@@ -1,4 +1,4 @@
-//! `RedleaderWorkStalled` in a real Prometheus, with real sidecars and the Python and Go clients.
+//! `RedleaderWorkStalled` in a real Prometheus, with real sidecars and each client.
 //!
 //! Each case has a lock of its own, and all run at once. Two jobs scrape every sidecar.
 
@@ -10,6 +10,7 @@ use rustix::process::Signal;
 
 use crate::monitoring::dashboards::RULES;
 use test_support::go_client::go_app;
+use test_support::job_clients::{java_app, node_app};
 use test_support::python_client::python;
 use test_support::{
     Checker, LONG, Mode, Port, Process, Prometheus, Proxy, Replica, ReplicaOptions, Servers, eventually, wait_until,
@@ -123,8 +124,8 @@ fn a_task_hangs(site: &Site<'_>) {
     assert_eq!(site.wait_for_alert(), Some(1.0));
 }
 
-fn a_go_task_hangs(site: &Site<'_>) {
-    let pod = site.start_app(0, go_app("hangs"));
+fn an_app_hangs(site: &Site<'_>, app: Command) {
+    let pod = site.start_app(0, app);
     site.wait_for_work(&pod, "relay");
     assert_eq!(site.wait_for_alert(), Some(1.0));
 }
@@ -231,11 +232,13 @@ fn start_prometheus(ports: &[Arc<Port>]) -> Prometheus {
 }
 
 #[test]
-#[ignore = "needs go, prometheus, python-libraries"]
+#[ignore = "needs go, java, node-client, prometheus, python-libraries"]
 fn the_alert_fires_for_stalled_work_and_is_silent_otherwise() {
-    let cases: [(&str, Case); 8] = [
+    let cases: [(&str, Case); 10] = [
         ("hang", a_task_hangs),
-        ("go-hang", a_go_task_hangs),
+        ("go-hang", |site| an_app_hangs(site, go_app("hangs"))),
+        ("java-hang", |site| an_app_hangs(site, java_app("hangs"))),
+        ("node-hang", |site| an_app_hangs(site, node_app("hangs"))),
         ("exceptions", a_task_always_raises),
         ("freeze", a_process_is_frozen),
         ("handover", the_leader_hands_over),

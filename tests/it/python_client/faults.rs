@@ -1,4 +1,4 @@
-//! Seeded random faults while all four functions of the client work, and the mutants that the same checker detects.
+//! Seeded random faults while all kinds of tasks of a client work, and the mutants that the same checker detects.
 
 pub mod app;
 mod checker;
@@ -10,10 +10,11 @@ use std::panic::resume_unwind;
 use std::thread::{Builder, scope};
 use std::time::Duration;
 
+use test_support::job_clients::{java_app, node_app};
 use test_support::python_client::{files_in, installed};
 use test_support::{Rng, TempDir, binary, figure, let_time_pass, mutant_binary, scale};
 
-use app::Program;
+use app::{Program, names_of};
 use inject::Fault;
 use world::{Leadership, World};
 
@@ -39,17 +40,35 @@ const MUTANT_TRIES: usize = 3;
 #[test]
 #[ignore = "needs python-libraries"]
 fn replicas_never_work_at_once_under_random_faults() {
-    play_random_faults("Python", Program::worker);
+    play_random_faults("Python", |jobs, seed| Program::worker(jobs, &format!("--seed={seed} --stalls-after=60")));
 }
 
 #[test]
 #[ignore = "needs go"]
 fn go_replicas_never_work_at_once_under_the_same_faults() {
-    play_random_faults("Go", Program::go_worker);
+    play_random_faults("Go", |jobs, seed| {
+        Program::go(&format!("worker --seed={seed} --stalls-after=60 {jobs}"), names_of(jobs))
+    });
 }
 
-/// Returns the app that has these jobs and flags.
-type Worker = fn(&str, &str) -> Program;
+#[test]
+#[ignore = "needs java"]
+fn java_replicas_never_work_at_once_under_the_same_faults() {
+    play_random_faults("Java", |jobs, seed| {
+        Program::new(names_of(jobs), move || java_app(&format!("worker {seed} {jobs}")))
+    });
+}
+
+#[test]
+#[ignore = "needs node-client"]
+fn node_js_replicas_never_work_at_once_under_the_same_faults() {
+    play_random_faults("Node.js", |jobs, seed| {
+        Program::new(names_of(jobs), move || node_app(&format!("worker {seed} {jobs}")))
+    });
+}
+
+/// Returns the app that has these jobs and this seed.
+type Worker = fn(&'static str, u64) -> Program;
 
 fn play_random_faults(language: &str, worker: Worker) {
     let mut rng = Rng::seeded("python_client::faults");
@@ -188,8 +207,7 @@ impl Schedule {
 
     fn play(&self, worker: Worker) -> Outcome {
         let mut rng = Rng::new(self.seed);
-        let flags = format!("--seed={} --stalls-after=60", self.seed);
-        let mut world = World::of(binary(), self.finish_timeout, worker(self.jobs, &flags));
+        let mut world = World::of(binary(), self.finish_timeout, worker(self.jobs, self.seed));
 
         let mut leader = world.wait_for_work();
         for (fault, moment) in &self.faults {

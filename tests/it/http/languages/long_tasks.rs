@@ -1,4 +1,4 @@
-//! The samples' `whileLeading`: tasks that outlast the TTL never overlap, and are cancelled only with a reason.
+//! The samples' tasks: those that outlast the TTL never overlap, and are cancelled only with a reason.
 
 use std::time::Duration;
 
@@ -230,7 +230,7 @@ pub fn exit_if_stubborn(sample: fn(Units) -> Project) {
             leader.sidecar.kill9();
         }
 
-        assert_eq!(leader.app.process.wait_exit(TIMEOUT), 1, "{fault}");
+        assert_eq!(leader.app.process.wait_exit(TIMEOUT), project.abort_code, "{fault}");
         standby.wait_for_young_task();
 
         // A host that stalls at the end of the validity delays the exit, so this is a bound and no safety check.

@@ -1,4 +1,4 @@
-//! The samples' `whileLeading` with tasks that return or throw while their replica still leads.
+//! The samples with tasks that return or throw while their replica still leads.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,7 +18,6 @@ pub fn insert(file: &str, sample: &str) -> String {
     let entry_point = sample.lines().find(is_entry_point).expect("an entry point");
     sample
         .replace("longTask)", "shortTask)")
-        .replace(", longTask,", ", shortTask,")
         .replace(", long_task,", ", short_task,")
         .replace(entry_point, &format!("{task}\n{entry_point}"))
 }

@@ -20,27 +20,33 @@ pub struct Program {
 }
 
 impl Program {
+    pub fn new<'a>(
+        names: impl IntoIterator<Item = &'a str>,
+        command: impl Fn() -> Command + Send + Sync + 'static,
+    ) -> Self {
+        Self { names: names.into_iter().map(str::to_owned).collect(), command: Arc::new(command) }
+    }
+
+    /// Returns the exit code with which its client ends a task that outlasts its promise.
+    pub fn abort_code(&self) -> i32 {
+        // A thread of Node.js can end the process only with SIGKILL.
+        if (self.command)().get_program() == "node" { 137 } else { 1 }
+    }
+
     /// Returns `worker.py` with these jobs and flags, on the current client.
     pub fn worker(jobs: &str, flags: &str) -> Self {
-        let names = names_of(jobs).map(str::to_owned).collect();
         let arguments = format!("{jobs} {flags}");
-        let command = Arc::new(move || {
+        Self::new(names_of(jobs), move || {
             let mut command = python();
             command.arg(repository().join(PROGRAMS).join("worker.py")).args(arguments.split_whitespace());
             command
-        });
-        Self { names, command }
-    }
-
-    /// Returns the Go app's counterpart of [`Self::worker`].
-    pub fn go_worker(jobs: &str, flags: &str) -> Self {
-        Self::go(&format!("worker {flags} {jobs}"), names_of(jobs))
+        })
     }
 
     /// Returns the Go app with these arguments, and the names of its work.
     pub fn go<'a>(arguments: &str, names: impl IntoIterator<Item = &'a str>) -> Self {
         let arguments = arguments.to_owned();
-        Self { names: names.into_iter().map(str::to_owned).collect(), command: Arc::new(move || go_app(&arguments)) }
+        Self::new(names, move || go_app(&arguments))
     }
 
     /// Replaces the installed client with the package in a directory.
@@ -57,7 +63,8 @@ impl Program {
     }
 }
 
-fn names_of(jobs: &str) -> impl Iterator<Item = &str> {
+/// Returns the names of the work in a worker's list of jobs.
+pub fn names_of(jobs: &str) -> impl Iterator<Item = &str> {
     jobs.split(' ').map(|job| job.trim_end_matches(":fast"))
 }
 

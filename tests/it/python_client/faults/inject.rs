@@ -216,7 +216,8 @@ fn ignore_cancellation(world: &mut World, leader: Leadership) {
     wait_until("a task runs", LONG, || app.present_executions().iter().any(is_task));
 
     world.begin_handover(leader);
-    assert_eq!(world.pods[leader.pod].apps[0].restart(), 1);
+    let app = &mut world.pods[leader.pod].apps[0];
+    assert_eq!(app.restart(), app.program.abort_code());
 }
 
 struct Intercepted {
