@@ -251,8 +251,8 @@ enum Units {
     ShortTask(&'static str),
 }
 
-/// A wait of 100 ms that no interrupt ends.
-const STUBBORN_JAVA_WAIT: &str = "new CompletableFuture<>().completeOnTimeout(0, 100, TimeUnit.MILLISECONDS).join()";
+/// A wait that no interrupt ends, followed by the entry point of the Java sample.
+const STUBBORN_JAVA_WAIT: &str = "void pause(long ms) { new CompletableFuture<>().completeOnTimeout(0, ms, TimeUnit.MILLISECONDS).join(); } void main";
 
 /// Returns the example with this file name.
 fn source(file: &str, units: Units) -> String {
@@ -272,7 +272,8 @@ fn source(file: &str, units: Units) -> String {
             .replace(" && !stopping.aborted", "")
             .replace("cancelled.wait(0.1)", "threading.Event().wait(0.1)")
             .replace(" && !term.isStopping()", "")
-            .replace("Thread.sleep(100)", STUBBORN_JAVA_WAIT),
+            .replace("Thread.sleep", "pause")
+            .replace("void main", STUBBORN_JAVA_WAIT),
         Units::ShortTask(_) => short_tasks::insert(file, &text),
     }
 }

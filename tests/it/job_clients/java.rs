@@ -102,7 +102,9 @@ fn work_goes_on_after_each_full_heap() {
     for _ in 0..TRIALS {
         let app = &world.pods[leader.pod].apps[0].process;
         app.signal(Signal::USR1);
-        wait_until("the heap was full", LONG, || app.stderr().iter().any(|line| line.text.contains("the heap was full")));
+        wait_until("the heap was full", LONG, || {
+            app.stderr().iter().any(|line| line.text.contains("the heap was full"))
+        });
         world.wait_for_work();
 
         let successor = world.hand_over(leader);

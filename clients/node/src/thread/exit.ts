@@ -1,7 +1,7 @@
 import { write } from "node:fs";
 
-/** The end of a promise that is reserved for the exit. */
-export const EXIT_MS = 200;
+/** The end of a promise that is reserved for the exit, whose timers are late on a busy host. */
+export const EXIT_MS = 400;
 const LOG_MS = 50;
 const STDERR = 2;
 

@@ -37,14 +37,14 @@ export class Watchdog {
 
   async watch(validUntil: number, actions: Actions): Promise<void> {
     this.extend(validUntil);
-    await this.#awaitLastSecond();
+    const wasPaused = await this.#awaitLastSecond();
     if (this.#hasEnded) {
       return;
     }
     actions.abort();
 
-    // A process that was paused beyond its promise still gets its second.
-    const stopBy = now() + STOP_MS;
+    // A paused process still gets its second. In any other, a late timer must not move the exit beyond the promise.
+    const stopBy = wasPaused ? now() + STOP_MS : -Infinity;
     while (!this.#hasEnded && now() < Math.max(this.#exitAt, stopBy)) {
       await this.#pause.until(Math.max(this.#exitAt, stopBy));
     }
@@ -53,23 +53,25 @@ export class Watchdog {
     }
   }
 
-  async #awaitLastSecond(): Promise<void> {
-    let atRiskSince: number | undefined;
+  /** Resolves to true if the process was paused until about the end of its promise, or beyond. */
+  async #awaitLastSecond(): Promise<boolean> {
+    let confirmBy: number | undefined;
     while (!this.#hasEnded) {
       const lastSecond = this.#exitAt - STOP_MS;
       if (now() < lastSecond - CONFIRM_MS) {
-        atRiskSince = undefined;
+        confirmBy = undefined;
         await this.#pause.until(lastSecond - CONFIRM_MS);
         continue;
       }
 
       // Without a pause, the time for the confirmation ends where the last second begins.
-      atRiskSince ??= now();
-      const due = this.#isLost ? lastSecond : Math.max(lastSecond, atRiskSince + CONFIRM_MS);
+      confirmBy ??= now() + CONFIRM_MS;
+      const due = this.#isLost ? lastSecond : Math.max(lastSecond, confirmBy);
       if (now() >= due) {
-        return;
+        return confirmBy > this.#exitAt;
       }
       await this.#pause.until(due);
     }
+    return false;
   }
 }

@@ -71,7 +71,7 @@ final class Watchdog {
     }
 
     private synchronized boolean outlastsPromise() {
-        awaitLastSecond();
+        boolean wasPaused = awaitLastSecond();
         if (state == State.ENDED) {
             return false;
         }
@@ -84,32 +84,34 @@ final class Watchdog {
             // The interrupt status is set by then, and the abort must still follow.
         }
 
-        // A JVM that was paused beyond its promise still gets its second.
-        long stopBy = Clock.now() + STOP_MS;
+        // A paused JVM still gets its second. In any other, a late timer must not move the abort beyond the promise.
+        long stopBy = wasPaused ? Clock.now() + STOP_MS : Long.MIN_VALUE;
         while (state != State.ENDED && Clock.now() < Math.max(abortAt, stopBy)) {
             waitUntil(Math.max(abortAt, stopBy));
         }
         return state != State.ENDED;
     }
 
-    private void awaitLastSecond() {
-        long atRiskSince = NEVER;
+    /// Returns true if the JVM was paused until about the end of its promise, or beyond.
+    private boolean awaitLastSecond() {
+        long confirmBy = NEVER;
         while (state != State.ENDED) {
             long lastSecond = abortAt - STOP_MS;
             if (Clock.now() < lastSecond - CONFIRM_MS) {
-                atRiskSince = NEVER;
+                confirmBy = NEVER;
                 waitUntil(lastSecond - CONFIRM_MS);
                 continue;
             }
 
             // Without a pause, the time for the confirmation ends where the last second begins.
-            atRiskSince = Math.min(atRiskSince, Clock.now());
-            long due = isLost ? lastSecond : Math.max(lastSecond, atRiskSince + CONFIRM_MS);
+            confirmBy = Math.min(confirmBy, Clock.now() + CONFIRM_MS);
+            long due = isLost ? lastSecond : Math.max(lastSecond, confirmBy);
             if (Clock.now() >= due) {
-                return;
+                return confirmBy > abortAt;
             }
             waitUntil(due);
         }
+        return false;
     }
 
     private void waitUntil(long time) {
