@@ -16,6 +16,7 @@ mod crowd;
 mod detection;
 mod hung;
 mod leases;
+mod loopback;
 mod many;
 mod numbers;
 mod page;

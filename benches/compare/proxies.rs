@@ -1,8 +1,10 @@
 //! The proxies that the benchmarks compare, all in front of one app.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::process::Command;
 
+use crate::loopback::CongestionControl;
 use crate::page::output_of;
 use crate::process::{release_binary, threads_busy_ms};
 use crate::wrk::pin;
@@ -50,6 +52,10 @@ pub struct Route {
 }
 
 impl Route {
+    pub fn port(&self) -> u16 {
+        self.address.parse::<SocketAddr>().unwrap().port()
+    }
+
     /// Returns the CPU time of the processes, in microseconds.
     pub fn busy_us(&self) -> f64 {
         self.pids.iter().map(|pid| threads_busy_ms(*pid) * 1000.0).sum()
@@ -61,12 +67,15 @@ pub struct Proxies {
     ours: [Sidecar; 2],
     http: [Haproxy; 2],
     tcp: [Haproxy; 2],
+    /// The first of `http`, with `option splice-response`.
+    splicing: Haproxy,
     _servers: Servers,
 }
 
 impl Proxies {
-    /// Starts all proxies on one CPU. Each `--proxy` needs its own port of the app, so `http` and `tcp` have one each.
+    /// Starts all proxies on one CPU, and selects CUBIC. Each `--proxy` needs its own port of the app, so `http` and `tcp` have one each.
     pub fn start(app_ports @ [app_http, app_tcp]: [&Port; 2], cpu: u32) -> Self {
+        CongestionControl::Cubic.select();
         let servers = Servers::of(Flavour::Redis70, 3);
         let ours = ["a", "b"].map(|identity| Sidecar::start(identity, &servers, app_ports));
 
@@ -76,9 +85,14 @@ impl Proxies {
         let tcp = Haproxy::in_front_of(app_tcp, &["mode tcp"]);
         let first_tcp = Haproxy::in_front_of(&tcp.port, &["mode tcp"]);
 
-        let proxies = Self { ours, http: [http, first_http], tcp: [tcp, first_tcp], _servers: servers };
+        let splicing =
+            Haproxy::in_front_of(app_http, &["mode http", "option forwardfor", token, "option splice-response"]);
+
+        let proxies = Self { ours, http: [http, first_http], tcp: [tcp, first_tcp], splicing, _servers: servers };
         proxies.ours.iter().for_each(|sidecar| pin(sidecar.replica.pid(), cpu));
-        proxies.http.iter().chain(&proxies.tcp).for_each(|haproxy| pin(haproxy.process.pid(), cpu));
+        for haproxy in proxies.http.iter().chain(&proxies.tcp).chain([&proxies.splicing]) {
+            pin(haproxy.process.pid(), cpu);
+        }
         proxies
     }
 
@@ -98,6 +112,11 @@ impl Proxies {
             Role::Leader => Route { address: leader.0, pids: vec![leader.1] },
             Role::Standby => Route { address: standby.0, pids: vec![standby.1, leader.1] },
         }
+    }
+
+    /// Returns the route through the HAProxy that moves a response's body within the kernel.
+    pub fn splicing_route(&self) -> Route {
+        Route { address: self.splicing.port.address(), pids: vec![self.splicing.process.pid()] }
     }
 
     /// Asserts that the routes have had their roles all the time.

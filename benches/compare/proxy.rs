@@ -116,6 +116,7 @@ fn body(direct: &Contender, pairs: &[[Contender; 2]]) -> String {
     format!(
         "\
 The static release binary and HAProxy {haproxy} forward GET requests from wrk {wrk} to the same app, over loopback.
+The congestion control is CUBIC, which the route sets in a network namespace of the benchmark.
 The app is another HAProxy, which responds with a body of {bytes} bytes.
 All proxies are pinned to one core, and the app to another.
 Each figure is the median of {runs} alternating runs of {SECONDS} s, in which no request failed.

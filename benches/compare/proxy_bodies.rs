@@ -2,6 +2,7 @@
 
 use std::thread;
 
+use crate::loopback::{CongestionControl, SlowLink};
 use crate::numbers::{number_of_runs, short, table};
 use crate::page::Text;
 use crate::proxies::{BODY, Path, Program, Protocol, Proxies, Role, Route, version};
@@ -44,12 +45,17 @@ struct Bench {
 }
 
 impl Bench {
-    /// Returns each program's median of a figure. The order alternates, because the host's load may drift.
+    /// Returns each program's median of a figure.
     fn medians(&self, path: Path, figure: impl Fn(&Route) -> f64) -> [f64; 2] {
-        let mut samples = PROGRAMS.map(|_| Vec::new());
+        self.medians_of(&PROGRAMS.map(|program| self.proxies.route(program, path)), figure)
+    }
+
+    /// Returns each route's median of a figure. The order rotates, because the host's load may drift.
+    fn medians_of<const N: usize>(&self, routes: &[Route; N], figure: impl Fn(&Route) -> f64) -> [f64; N] {
+        let mut samples = [(); N].map(|()| Vec::new());
         for turn in 0..self.runs {
-            for at in [turn % 2, 1 - turn % 2] {
-                samples[at].push(figure(&self.proxies.route(PROGRAMS[at], path)));
+            for at in (turn..turn + N).map(|at| at % N) {
+                samples[at].push(figure(&routes[at]));
             }
         }
         samples.map(|samples| percentile(&samples, 50).unwrap())
@@ -71,6 +77,28 @@ impl Bench {
             let _warm_up = small.send(&route.address, self.proxy_cpu);
             small.send(&route.address, self.proxy_cpu)
         })
+    }
+
+    /// Returns a table of the CPU time for 4 MiB on the leader's `http` port, with a row for each kind of network.
+    fn networks(&self) -> String {
+        let [ours, haproxy] = PROGRAMS.map(|program| self.proxies.route(program, ON_LEADER[0]));
+        let routes = [ours, haproxy, self.proxies.splicing_route()];
+        let rows_for = |link: &str, traffic: Traffic| {
+            [CongestionControl::Bbr, CongestionControl::Cubic].map(|control| {
+                control.select();
+                let [ours, plain, splicing] = self.medians_of(&routes, |route| self.cpu_us(route, traffic));
+                let [to_plain, to_splicing] = [plain, splicing].map(|theirs| format!("{:.2}", ours / theirs));
+                vec![format!("{control}, {link}"), short(ours), short(plain), to_plain, short(splicing), to_splicing]
+            })
+        };
+
+        let fast = rows_for("loopback", LARGE);
+        let _link = SlowLink::from_ports(routes.iter().map(Route::port));
+        // A longer run keeps the share of unfinished transfers small.
+        let slow = rows_for("1 Gbit/s", Traffic { seconds: 3, ..LARGE });
+
+        let head = ["network", "redleader", "HAProxy", "ratio", "HAProxy with `option splice-response`", "ratio"];
+        table(&head, &[fast, slow].concat())
     }
 
     /// Returns a table of the ratios to HAProxy's CPU time, with a row for each path.
@@ -127,6 +155,20 @@ fn start_app(ports: [&Port; 2], cpu: u32) -> Nginx {
     app
 }
 
+fn headline(cpu: &[Comparison]) -> String {
+    let ratio = |name: &str| {
+        let [ours, haproxy] = cpu.iter().find(|comparison| comparison.name == name).unwrap().medians;
+        ours / haproxy
+    };
+    format!(
+        "On the leader's `http` port, the proxy needs {:.2} times HAProxy's CPU time for 1 KiB, {:.2} times for 64 KiB, \
+         and {:.2} times for 4 MiB, with CUBIC and without HAProxy's `option splice-response`.",
+        ratio("`http`, leader, 1 KiB"),
+        ratio("`http`, leader, 64 KiB"),
+        ratio("`http`, leader, 4 MiB")
+    )
+}
+
 pub fn measure() -> Text {
     let [app_cpu, proxy_cpu] = two_cpus();
     let ports = [(); 2].map(|()| Port::claim());
@@ -157,22 +199,12 @@ pub fn measure() -> Text {
     });
 
     let other_paths = bench.other_paths();
+    let networks = bench.networks();
     bench.proxies.assert_same_leaders();
 
-    let ratio = |name: &str| {
-        let [ours, haproxy] = cpu.iter().find(|comparison| comparison.name == name).unwrap().medians;
-        ours / haproxy
-    };
-    let headline = format!(
-        "On the leader's `http` port, the proxy needs {:.2} times HAProxy's CPU time for 1 KiB, {:.2} times for 64 KiB, \
-         and {:.2} times for 4 MiB.",
-        ratio("`http`, leader, 1 KiB"),
-        ratio("`http`, leader, 64 KiB"),
-        ratio("`http`, leader, 4 MiB")
-    );
     let body = format!(
         "\
-The proxies, their pinning and the paths are those of the [comparison with HAProxy](#comparison-with-haproxy), which keeps its default buffers.
+The proxies, their pinning, the paths and the congestion control CUBIC are those of the [comparison with HAProxy](#comparison-with-haproxy), which keeps its default buffers.
 The app is nginx {nginx} with one worker, and wrk has {small} connections, or {large} for 4 MiB.
 Each figure is the median of {runs} alternating runs of {seconds} s, in which no request failed.
 
@@ -181,6 +213,13 @@ Each figure is the median of {runs} alternating runs of {seconds} s, in which no
 The table shows the user and system time of the proxy in µs per request, on kept connections.
 
 {cpu}
+### CPU time on other networks
+
+The table shows the same time for 4 MiB on the leader's `http` port, also with BBR, and with a link to the clients that is slower than the app.
+That link is a rate limit on the loopback interface, whose packets have up to 64 KiB, and its runs take 3 s.
+With `option splice-response`, HAProxy moves a body within the kernel, which redleader does not.
+
+{networks}
 ### CPU time through a standby, and on new connections
 
 The table shows the ratio to HAProxy's CPU time.
@@ -205,5 +244,5 @@ The next table shows the p99 latency in µs of requests for 8 KiB, with `sendfil
         latency = compared("path", &latency),
         tail_latency = compared("path", &tail_latency),
     );
-    Text { title: "Large bodies through the proxy", headline, body }
+    Text { title: "Large bodies through the proxy", headline: headline(&cpu), body }
 }
