@@ -400,7 +400,7 @@ handoverDelay: ""
 # Time after which redleader kills an app under `wrap.enabled` that has not stopped. It does not limit a sidecar's app,
 # which stops after the handover, or without the proxy leads until it exits: see
 # docs/guides/without-the-proxy.md#apps-that-stop-slowly.
-# With `wrap.enabled`, it defaults to what that period leaves if you set one, and otherwise to 35s: see
+# With `wrap.enabled`, it defaults to what your `terminationGracePeriodSeconds` leaves, and otherwise to 35s: see
 # docs/reference/chart.md#stop-timeout. A sidecar's default is 10s.
 stopTimeout: ""
 # Time for which a planned handover waits for the app's tasks to finish their jobs, while the leader keeps serving.
@@ -423,8 +423,8 @@ renewEvery: ""
 # Timeout of a request to one Redis node. Defaults to ttl/20, or ttl/5 on a Lease.
 nodeTimeout: ""
 # If extends fail, the leader steps down this long before its deadline. Defaults to 3s, so that its pod leaves the Service
-# in time. It defaults to ttl/8 in mode `all`, and for a wrapped app without a port. So it does in mode `label` if the TTL
-# is too short for 3s: see docs/reference/chart.md.
+# in time. The default is ttl/8 in mode `all`, for a wrapped app without a port, and in mode `label` with a TTL that is
+# too short for 3s: see docs/reference/chart.md.
 grace: ""
 # Time for which a Redis node cannot vote after it restarts or is new to the lock. Defaults to ttl x (1 + clockMargin).
 # On a single Redis node, the quarantine lasts 1.5 times this value.

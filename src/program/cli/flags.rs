@@ -293,10 +293,10 @@ pub struct AppArgs {
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_FINISH_TIMEOUT", hide_env_values = true, allow_hyphen_values = true)]
     pub finish_timeout: Option<String>,
-    /// Maximum time that a planned handover adds to the drain timeout (default: no limit).
+    /// Limit for the two extra waits of a planned handover together (default: no limit).
     ///
-    /// The app's tasks use it first, and requests that may write get the rest. Set it if the termination grace period
-    /// does not cover both waits.
+    /// The first wait is for the app's jobs. The second is for requests that may write, beyond the drain timeout, and
+    /// gets what the first has left. Set it if the termination grace period does not cover both in full.
     #[arg(long, value_name = "DURATION")]
     #[arg(env = "REDLEADER_HANDOVER_BUDGET", hide_env_values = true, allow_hyphen_values = true)]
     pub handover_budget: Option<String>,
