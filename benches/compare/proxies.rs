@@ -73,7 +73,8 @@ pub struct Proxies {
 }
 
 impl Proxies {
-    /// Starts all proxies on one CPU, and selects CUBIC. Each `--proxy` needs its own port of the app, so `http` and `tcp` have one each.
+    /// Starts all proxies on one CPU, and selects CUBIC. Each `--proxy` needs its own port of the app, so `http` and
+    /// `tcp` have one each.
     pub fn start(app_ports @ [app_http, app_tcp]: [&Port; 2], cpu: u32) -> Self {
         CongestionControl::Cubic.select();
         let servers = Servers::of(Flavour::Redis70, 3);

@@ -1,2 +1,3 @@
-export { Leader, type Logger, type Options } from "./leader.js";
+export { Leader, type Options } from "./leader.js";
+export type { Logger } from "./logger.js";
 export type { Job, Task, Term } from "./task.js";

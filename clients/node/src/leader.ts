@@ -2,18 +2,14 @@
 
 import { Call } from "./call.js";
 import { ELECTION, type Election, type Origin } from "./election.js";
+import type { Logger } from "./logger.js";
 import { type Job, type Task, validated } from "./task.js";
 import { ThreadElection } from "./thread-election.js";
 
 const CALL_INTERVAL_MS = 1000;
 
-export interface Logger {
-  warn(message: string): void;
-  error(message: string, error: unknown): void;
-}
-
 export interface Options {
-  /** The sidecar's address. It defaults to `REDLEADER_URL`, which the chart sets, or else to `http://127.0.0.1:9797`. */
+  /** The sidecar's address. It defaults to `REDLEADER_URL`, or else to `http://127.0.0.1:9797`. */
   readonly url?: string | undefined;
   /** The destination of warnings and of the errors of loops. It defaults to `console`. */
   readonly logger?: Logger | undefined;
@@ -37,7 +33,9 @@ export class Leader implements AsyncDisposable {
 
   constructor(options: Options = {}) {
     this.#logger = options.logger ?? console;
-    this.#election = ELECTION in options ? (options[ELECTION] as Election) : new ThreadElection(options.url, this.#logger);
+
+    const fake = ELECTION in options ? (options[ELECTION] as Election) : undefined;
+    this.#election = fake ?? new ThreadElection(options.url, this.#logger);
   }
 
   /**
@@ -61,9 +59,10 @@ export class Leader implements AsyncDisposable {
   }
 
   /**
-   * Begins no more jobs, and waits for the running ones, without a timeout. Short tasks go on until the others have ended.
+   * Begins no more jobs, and waits for the running ones, without a timeout.
    *
-   * Await it before you stop your scheduler or close anything that a job uses, and never within a job.
+   * Short tasks go on until the others have ended. Await it before you stop your scheduler or close anything that a job
+   * uses, and never within a job.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close();

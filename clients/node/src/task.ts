@@ -38,7 +38,8 @@ export const YEAR_MS = 365 * 24 * 3600 * 1000;
 /** Returns a copy of the task without other properties, and throws if the sidecar would reject it. */
 export function validated({ name, short, stallsAfterMs }: Task, job: Job): Task {
   if (typeof name !== "string" || !/^[\w.:-]{1,64}$/.test(name)) {
-    throw new TypeError(`redleader: a task's name must be 1 to 64 ASCII letters, digits or any of "_.:-", not "${name}"`);
+    const rule = `1 to 64 ASCII letters, digits or any of "_.:-"`;
+    throw new TypeError(`redleader: a task's name must be ${rule}, not "${name}"`);
   }
   if (stallsAfterMs !== undefined && !(stallsAfterMs > 0 && stallsAfterMs <= YEAR_MS)) {
     throw new RangeError(`redleader: stallsAfterMs must be above 0 and at most a year, not ${stallsAfterMs}`);

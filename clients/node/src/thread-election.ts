@@ -4,7 +4,7 @@ import { MessageChannel, Worker } from "node:worker_threads";
 
 import { now } from "./clock.js";
 import type { Election, Hold, Origin, Signal } from "./election.js";
-import type { Logger } from "./leader.js";
+import type { Logger } from "./logger.js";
 import type { FromCall, ToCall, ToThread } from "./messages.js";
 import type { Task } from "./task.js";
 

@@ -252,7 +252,10 @@ enum Units {
 }
 
 /// A wait that no interrupt ends, followed by the entry point of the Java sample.
-const STUBBORN_JAVA_WAIT: &str = "void pause(long ms) { new CompletableFuture<>().completeOnTimeout(0, ms, TimeUnit.MILLISECONDS).join(); } void main";
+const STUBBORN_JAVA_WAIT: &str = "void pause(long ms) {
+    new CompletableFuture<>().completeOnTimeout(0, ms, TimeUnit.MILLISECONDS).join();
+}
+void main";
 
 /// Returns the example with this file name.
 fn source(file: &str, units: Units) -> String {

@@ -7,7 +7,8 @@ const leader = new Leader();
 // Each call runs the next slot if it is due. At most one call begins each second.
 leader.whileLeading({ name: "report", stallsAfterMs: 600_000 }, (term) =>
   fenced(term, async (db) => {
-    const first = "INSERT INTO schedules VALUES ('report', date_bin($1, now(), '2000-01-01 03:00Z')) ON CONFLICT DO NOTHING";
+    const first = `INSERT INTO schedules VALUES ('report', date_bin($1, now(), '2000-01-01 03:00Z'))
+                   ON CONFLICT DO NOTHING`;
     await db.query(first, [period]);
 
     const next = `UPDATE schedules SET finished = finished + $1

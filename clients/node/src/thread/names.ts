@@ -34,7 +34,7 @@ export class Names {
       await once(server.listen({ path, exclusive: true }), "listening");
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") {
-        warn("a task cannot take its name, so it does not run: check the limit of open files and the permissions", error);
+        warn("a task cannot take its name, and does not run: check the limit of open files and permissions", error);
       }
       return false;
     }

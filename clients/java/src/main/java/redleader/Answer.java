@@ -12,8 +12,8 @@ import java.util.regex.Pattern;
 /// @param since the start of the leadership
 /// @param workError the reason why the named work is not monitored, or null
 record Answer(long token, long validUntil, Instant since, boolean isHandoverPlanned, String workError) {
-    // java.base has no JSON parser, and a dependency could clash with the app's. Each quote within a JSON string follows
-    // a backslash, so no string can contain one of these patterns.
+    // java.base has no JSON parser, and a dependency could clash with the app's. Each quote within a JSON string
+    // follows a backslash, so no string can contain one of these patterns.
     private static final Pattern LEADING = field("leading", "(true|false)");
     private static final Pattern HANDOVER_PLANNED = field("handoverPlanned", "(true|false)");
     private static final Pattern TOKEN = field("token", "([1-9]\\d{0,17})");

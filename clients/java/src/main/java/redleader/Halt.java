@@ -42,7 +42,8 @@ final class Halt implements Runnable {
     /// Prints the reason. A logger could be too slow at its first use, or keep the message in a buffer.
     @Override
     public void run() {
-        System.err.println("redleader: halting: the task " + task.name() + " has not stopped, and another replica may lead");
+        System.err.println(
+                "redleader: halting: the task " + task.name() + " has not stopped, and another replica may lead");
         if (failure != null) {
             failure.printStackTrace();
         }

@@ -109,6 +109,6 @@ final class Requests {
         if (progressed == null) {
             return work;
         }
-        return work + "&progress=" + Math.min(Clock.now() - progressed, Sidecar.LONGEST_DURATION.toMillis()) + "ms";
+        return work + "&progress=" + Math.min(Clock.now() - progressed, Task.LONGEST_SILENCE.toMillis()) + "ms";
     }
 }

@@ -2,13 +2,9 @@ package redleader;
 
 import java.io.IOException;
 import java.io.Serial;
-import java.time.Duration;
 
 /// The routes of docs/reference/http.md that a client needs.
 interface Sidecar {
-    /// The longest duration that the sidecar accepts.
-    Duration LONGEST_DURATION = Duration.ofDays(365);
-
     /// A response with the status of an error.
     final class Rejected extends IOException {
         @Serial

@@ -9,6 +9,8 @@ import java.util.regex.Pattern;
 /// @param isShort true if a planned handover does not wait for this task: see [#asShort]
 /// @param stallsAfter the limit of [#stallsAfter(Duration)], or zero if the task is not monitored
 public record Task(String name, boolean isShort, Duration stallsAfter) {
+    /// The longest duration that the sidecar accepts.
+    static final Duration LONGEST_SILENCE = Duration.ofDays(365);
     private static final Pattern NAME = Pattern.compile("[\\w.:-]{1,64}");
 
     /// Creates a task, and throws [IllegalArgumentException] if the sidecar would reject it.
@@ -17,7 +19,7 @@ public record Task(String name, boolean isShort, Duration stallsAfter) {
             throw new IllegalArgumentException(
                     "a task's name must be 1 to 64 ASCII letters, digits or any of \"_.:-\", not \"" + name + "\"");
         }
-        if (stallsAfter.isNegative() || stallsAfter.compareTo(Sidecar.LONGEST_DURATION) > 0) {
+        if (stallsAfter.isNegative() || stallsAfter.compareTo(LONGEST_SILENCE) > 0) {
             throw new IllegalArgumentException("stallsAfter must be between zero and a year, not " + stallsAfter);
         }
     }

@@ -22,7 +22,8 @@ class App {
     static void main(String[] arguments) {
         var beans = new ArrayList<Class<?>>(List.of(App.class));
         beans.addAll(switch (arguments[0]) {
-            case "jobs" -> List.of(Leadership.class, Jobs.class, Relay.class, Reports.class, Sessions.class, Outbox.class);
+            case "jobs" ->
+                List.of(Leadership.class, Jobs.class, Relay.class, Reports.class, Sessions.class, Outbox.class);
             case "fence" -> List.of(Leadership.class, Fence.class, Accounts.class, FencedLoop.class);
             case "shedlock-1" -> List.of(ShedLock.class, ShedLock.OldSchedule.class, Mail.class);
             case "shedlock-2" -> List.of(ShedLock.class, Leadership.class, Schedule.class, Invoices.class, Mail.class);
